@@ -47,10 +47,7 @@ async function receive(request: IncomingMessage): Promise<number> {
 /** Returns how many requests the sender has made in the current minute, which starts with its first one. */
 async function countRequest(sender: string): Promise<number> {
   const key = `requests:${sender}`
-  const [, count] = await insi.transactions.batch([
-    { op: 'setnx', space: 'cache', key, value: '0', ttlMs: minuteMs },
-    { op: 'bump', space: 'cache', key, value: '1' },
-  ])
+  const [count] = await insi.transactions.batch([{ op: 'bump', space: 'cache', key, value: 1, ttlMs: minuteMs }])
   return Number(count?.data)
 }
 

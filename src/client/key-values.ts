@@ -2,7 +2,7 @@
 import { InsiError } from '../base/errors.ts'
 import { CACHE, WATCH_FRAME } from '../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
-import { ITERATE_LIMIT_MAX } from '../contract/limits.ts'
+import { ITERATE_LIMIT_MAX, REVISION_MAX } from '../contract/limits.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
 import { bytesOf, textOf, valueFields } from './bytes.ts'
 import type { EncodedValue, Value } from './bytes.ts'
@@ -16,7 +16,15 @@ import type { LiveView } from './live.ts'
 import { checked, withoutAbsent } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { wholeEntry } from './stored-entry.ts'
-import type { CasChange, EntriesOptions, EntriesPage, StoredEntry, StoredValue, WriteOptions } from './stored-entry.ts'
+import type {
+  CasChange,
+  EntriesOptions,
+  EntriesPage,
+  ReplaceOptions,
+  StoredEntry,
+  StoredValue,
+  WriteOptions,
+} from './stored-entry.ts'
 import { Resource } from './transport/http.ts'
 import type { HttpClient } from './transport/http.ts'
 import type { ResumingOptions } from './transport/resuming-stream.ts'
@@ -79,12 +87,12 @@ export class KeyValueStore extends Resource {
     return orMissing(this.http.ask(this.#routes.get, { ...this.scope, key, meta: meta || undefined }, options))
   }
 
-  /** Creates or replaces a value. */
-  async set(key: string, value: Value, options: WriteOptions = {}): Promise<number> {
+  /** Creates or replaces a value. Also replaces its TTL, unless you set `keepTtl`. */
+  async set(key: string, value: Value, options: ReplaceOptions = {}): Promise<number> {
     requireKey(key)
-    const { ttlMs, ...others } = checked(options, 'ttlMs')
-    return (await this.http.ask(this.#routes.set, { ...this.scope, key, ...valueFields({ value }), ttlMs }, others))
-      .revision
+    const { keepTtl, ttlMs, ...others } = checked(options, 'ttlMs', 'keepTtl')
+    const fields = { ...this.scope, key, ...valueFields({ value }), ttlMs, keepTtl: keepTtl || undefined }
+    return (await this.http.ask(this.#routes.set, fields, others)).revision
   }
 
   /** Creates a value. KEY_EXISTS if the key exists. */
@@ -99,13 +107,14 @@ export class KeyValueStore extends Resource {
    * Compare-and-swap: replaces the value only if the key still has `oldValue` or `revision`. A `revision` of 0 means that the key must not
    * exist. CAS_MISMATCH, CAS_KEY_MISSING, REVISION_MISMATCH.
    */
-  async cas(key: string, change: CasChange, options: WriteOptions = {}): Promise<number> {
+  async cas(key: string, change: CasChange, options: ReplaceOptions = {}): Promise<number> {
     requireKey(key)
-    const { ttlMs, ...others } = checked(options, 'ttlMs')
+    const { keepTtl, ttlMs, ...others } = checked(options, 'ttlMs', 'keepTtl')
     requireKnown(change, ['oldValue', 'revision', 'newValue'])
     const { newValue, oldValue, revision } = change as { newValue: Value; oldValue?: Value; revision?: number }
     const values = valueFields({ oldValue, newValue })
-    return (await this.http.ask(this.#routes.cas, { ...this.scope, key, ...values, revision, ttlMs }, others)).revision
+    const fields = { ...this.scope, key, ...values, revision, ttlMs, keepTtl: keepTtl || undefined }
+    return (await this.http.ask(this.#routes.cas, fields, others)).revision
   }
 
   /**
@@ -132,10 +141,13 @@ export class KeyValueStore extends Resource {
     return (await this.http.ask(this.#routes.expire, { ...this.scope, key, ttlMs }, options)).revision
   }
 
-  /** Deletes a key. Succeeds even if the key does not exist. */
-  async delete(key: string, options: CallOptions = {}): Promise<number> {
+  /** Deletes a key. Succeeds even if the key does not exist. With `revision`, only if the key still has it. REVISION_MISMATCH. */
+  async delete(key: string, options: CallOptions & { readonly revision?: number } = {}): Promise<number> {
     requireKey(key)
-    return (await this.http.ask(this.#routes.delete, { ...this.scope, key }, options)).revision
+    const { revision, ...others } = checked(options, 'revision')
+    // No key has either revision, but nodes of the previous release ignore 0.
+    const fields = { ...this.scope, key, revision: revision === 0 ? REVISION_MAX : revision }
+    return (await this.http.ask(this.#routes.delete, fields, others)).revision
   }
 
   /**
@@ -182,6 +194,8 @@ export class KeyValueStore extends Resource {
       return this.http.ask(this.#routes.entries, fields, others)
     }
     const first = read(page)
+    // A loop can start later, and gets the error then.
+    first.catch(() => {})
     const {
       after: _after,
       limit: _limit,

@@ -41,6 +41,11 @@ export type WriteOptions = CallOptions & {
   readonly ttlMs?: number | undefined
 }
 
+export type ReplaceOptions = WriteOptions & {
+  /** Whether an existing key keeps its expiration. A new one gets the default. Cannot be combined with `ttlMs`. */
+  readonly keepTtl?: boolean | undefined
+}
+
 export interface EntrySource {
   getEntry(key: string, options?: ReadOptions): Promise<StoredValue | undefined>
 }

@@ -7,7 +7,11 @@ import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
 import type { HttpClient } from './transport/http.ts'
 
-type BumpOptions = CallOptions & { floor?: bigint | number | null }
+type BumpOptions = CallOptions & {
+  floor?: bigint | number | null
+  /** The TTL if this creates the key. An existing key keeps its expiration. */
+  ttlMs?: number | undefined
+}
 
 const INTEGER = /^[+-]?\d+$/
 
@@ -30,16 +34,23 @@ export class Values extends KeyValueStore {
   async bump(key: string, by: bigint | number | string, options?: BumpOptions): Promise<bigint | number>
   async bump(key: string, by: bigint | number | string = 1, options: BumpOptions = {}): Promise<bigint | number> {
     requireKey(key)
-    const { floor, ...others } = checked(options, 'floor')
-    const value = String(by)
-    requireArgument(INTEGER.test(value), `not an integer: ${value}`)
+    const { floor, ttlMs, ...others } = checked(options, 'floor', 'ttlMs')
+    const value = integerText(by)
     const min = wireFloor(floor ?? null)
-    const { data } = await this.http.ask(VALUES.bump, { ...this.scope, key, value, min }, others)
+    const { data } = await this.http.ask(VALUES.bump, { ...this.scope, key, value, min, ttlMs }, others)
     if (!INTEGER.test(data)) {
       throw new ClientError('UNEXPECTED_ANSWER', 'the response does not match the API: not an integer')
     }
     return typeof by !== 'bigint' && Number.isSafeInteger(Number(data)) ? Number(data) : BigInt(data)
   }
+}
+
+/** @internal A number beyond 2^53 may already have been rounded, and its text has yet other digits. */
+export function integerText(integer: bigint | number | string): string {
+  const text = String(integer)
+  requireArgument(INTEGER.test(text), `not an integer: ${text}`)
+  requireArgument(typeof integer !== 'number' || Number.isSafeInteger(integer), `${text} is not exact. Use a bigint`)
+  return text
 }
 
 // JSON numbers are exact only up to 2^53.

@@ -16,6 +16,7 @@ import type { JsonObject } from './shape.ts'
 
 const TTL = { type: 'integer', minimum: 1, maximum: TTL_MS_MAX } as const
 const DATABASE = { type: 'integer', minimum: 0, maximum: DATABASE_COUNT - 1 } as const
+const INT64 = { type: 'string', pattern: String.raw`^[+-]?\d{1,19}$` } as const
 const TEXT = { type: 'string' } as const
 /** Null means that there is no restriction. */
 const TEXTS = { type: ['array', 'null'], maxItems: GRANT_PATTERNS_MAX, items: TEXT } as const
@@ -26,7 +27,8 @@ export const FIELD_SCHEMAS = {
   prefix: { type: 'string', maxLength: KEY_BYTES_MAX },
   value: TEXT,
   encoding: { type: 'string', enum: ['base64'] },
-  increment: { type: 'string', pattern: String.raw`^[+-]?\d{1,19}$` },
+  increment: INT64,
+  bound: INT64,
   floor: { type: ['integer', 'null'] },
   offset: { type: 'integer', minimum: 0 },
   count: { type: 'integer', minimum: 0, maximum: ITERATE_LIMIT_MAX },

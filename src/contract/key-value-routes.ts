@@ -77,6 +77,18 @@ const TTL = optionalField(
   'ttl',
   'TTL in milliseconds, at least 1. By default, values never expire, and cache entries have the default cache TTL.',
 )
+const KEEP_TTL = {
+  ...optionalField(
+    'keep_ttl',
+    'boolean',
+    'If true, an existing key keeps its expiration, and a new one gets the default. Not with `ttl_ms`, and not for `setnx`.',
+  ),
+  excludes: TTL.name,
+} as const
+const COUNTER_TTL = {
+  ...TTL,
+  meaning: 'TTL in milliseconds if this creates the key. An existing key keeps its expiration.',
+} as const
 const INCREMENT = requiredField(
   'value',
   'increment',
@@ -218,7 +230,7 @@ function writes(noun: Noun) {
       brief: true,
       path: `${base}/set`,
       header: REVISION_HEADER,
-      fields: [KEY, VALUE, ENCODING, TTL, ...SCOPE],
+      fields: [KEY, VALUE, ENCODING, TTL, ...SCOPE, KEEP_TTL],
       errors: ['WRONG_TYPE', FULL[noun]],
       meaning: `Creates or replaces a ${thing}.`,
     }),
@@ -236,7 +248,7 @@ function writes(noun: Noun) {
       brief: true,
       path: `${base}/cas`,
       header: REVISION_HEADER,
-      fields: [KEY, OLD_VALUE, REVISION, NEW_VALUE, ENCODING, TTL, ...SCOPE],
+      fields: [KEY, OLD_VALUE, REVISION, NEW_VALUE, ENCODING, TTL, ...SCOPE, KEEP_TTL],
       exactlyOneOf: ['old_value', 'revision'],
       errors: ['CAS_MISMATCH', 'CAS_KEY_MISSING', 'REVISION_MISMATCH', 'WRONG_TYPE', FULL[noun]],
       meaning: `Replaces a ${thing} only if it still has the given value or revision. After a revision mismatch (409), the \`X-Insi-Revision\` header has the current revision.`,
@@ -359,11 +371,11 @@ export const VALUES = {
     name: 'value.bump',
     brief: true,
     path: '/bump',
-    fields: [KEY, INCREMENT, FLOOR, ...SCOPE],
+    fields: [KEY, INCREMENT, FLOOR, ...SCOPE, COUNTER_TTL],
     output: object({ data: string('<new value>'), warning: optional(string()) }),
     header: REVISION_HEADER,
     errors: ['NOT_AN_INTEGER', 'INVALID_INCREMENT', 'INTEGER_OVERFLOW', 'WRONG_TYPE', 'DISK_LIMIT_EXCEEDED'],
-    meaning: 'Adds to a number. A missing key counts as 0. The expiration does not change.',
+    meaning: 'Adds to a number. A missing key counts as 0. An existing key keeps its expiration.',
   }),
 } as const
 export const CACHE = storeRoutes('cache')

@@ -8,6 +8,7 @@ interface ParsedValues {
   readonly prefix: Buffer
   readonly value: Buffer
   readonly increment: bigint
+  readonly bound: bigint
   readonly rules: readonly AskedRule[]
   /** False if the request has null. */
   readonly floor: bigint | false

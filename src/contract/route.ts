@@ -39,6 +39,8 @@ export interface RequestField {
   readonly required: boolean
   /** For a key: the permissions that are needed for it, if these are only some of those of the route. */
   readonly needs?: readonly Permission[]
+  /** For a boolean: an earlier field that must be absent if it is true. */
+  readonly excludes?: string
   /** Can appear several times in a query. */
   readonly isRepeatable?: true
   readonly meaning: string

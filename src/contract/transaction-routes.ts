@@ -8,6 +8,11 @@ import { count, boolean, listOf, object, optional, string } from './shape.ts'
 
 const SPACE = optionalField('space', 'space', '`value` (default) or `cache`.')
 const REVISION = requiredField('revision', 'revision', 'The revision of the key.')
+const BOUND = requiredField(
+  'value',
+  'bound',
+  'The number to compare with: a decimal 64-bit integer as a string. Below 2^53, it can also be a JSON number.',
+)
 
 /** An operation or comparison on a single key. */
 const onKey = <const Of extends Input>({ exactlyOneOf, fields, needs }: Of, returns?: string) =>
@@ -32,6 +37,8 @@ export const COMPARISONS = {
   missing: onKey({ fields: [KEY, ...SCOPE], needs: READ }),
   value: onKey({ fields: [KEY, VALUE, ENCODING, ...SCOPE], needs: READ }),
   revision: onKey({ fields: [KEY, REVISION, ...SCOPE], needs: READ }),
+  less: onKey({ fields: [KEY, BOUND, ...SCOPE], needs: READ }),
+  greater: onKey({ fields: [KEY, BOUND, ...SCOPE], needs: READ }),
 } as const
 
 /** The result of one operation. If it exceeded a quota, `current` is the usage and `limit` is the quota. */

@@ -79,23 +79,30 @@ export function isBase64(fields: Fields, name = 'encoding'): boolean {
   throw invalidField(fields, name, 'must be base64')
 }
 
-/** A decimal 64-bit integer as text, or a JSON number that is exact. */
+/** A decimal 64-bit integer as text, or a JSON number that is exact. Undefined for anything else. */
+function int64Of(value: unknown): bigint | undefined {
+  if (typeof value === 'number') return Number.isSafeInteger(value) ? BigInt(value) : undefined
+  return typeof value === 'string' ? parseInt64(value, INT64_TEXT) : undefined
+}
+
+function int64Field(fields: Fields, name: string): bigint {
+  const value = int64Of(fields.get(name))
+  if (value !== undefined) return value
+  throw invalidField(fields, name, 'must be a string that contains a 64-bit integer, or an integer below 2^53')
+}
+
+/** The Go client expects its own error for text that is not a number. */
 function incrementField(fields: Fields, name: string): bigint {
   const text = fields.get(name)
-  if (typeof text === 'number' && Number.isSafeInteger(text)) return BigInt(text)
-  if (typeof text !== 'string')
-    throw invalidField(fields, name, 'must be a string that contains an integer, or an integer below 2^53')
-  const value = parseInt64(text, INT64_TEXT)
-  if (value === undefined) throw insiError('INVALID_INCREMENT')
-  return value
+  if (typeof text === 'string' && int64Of(text) === undefined) throw insiError('INVALID_INCREMENT')
+  return int64Field(fields, name)
 }
 
 /** Lower bound of a counter. False for no bound. */
 function floorField(fields: Fields, name: string): bigint | false {
   const value = fields.get(name)
   if (value === null) return false
-  if (typeof value === 'number' && Number.isSafeInteger(value)) return BigInt(value)
-  const floor = typeof value === 'string' ? parseInt64(value, INT64_TEXT) : undefined
+  const floor = int64Of(value)
   if (floor === undefined) throw invalidField(fields, name, 'must be an integer or null')
   return floor
 }
@@ -384,6 +391,7 @@ export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, ModifierType | 'var
   prefix: { parse: prefixField, absent: Buffer.alloc(0) },
   value: { parse: valueField, mayBeEmpty: true },
   increment: { parse: incrementField, mayBeEmpty: true },
+  bound: { parse: int64Field, mayBeEmpty: true },
   floor: { parse: floorField, readsNull: true },
   ttl: { parse: ttlField },
   expiry: { parse: (fields, name) => (fields.get(name) === null ? null : ttlField(fields, name)), readsNull: true },

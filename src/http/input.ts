@@ -41,7 +41,10 @@ export function parseInput<Of extends Input>(
   for (const field of input.fields) {
     // The parsers of other fields use these.
     if (field.type === 'encoding' || field.type === 'keyEncoding' || field.type === 'database') continue
-    parsed[programNameOf(field.name)] = parse(source, field, types[field.type], valueSizeBytesMax)
+    const value = parse(source, field, types[field.type], valueSizeBytesMax)
+    if (value === true && field.excludes !== undefined && parsed[programNameOf(field.excludes)] !== null)
+      throw invalidField(source, field.name, `cannot be combined with "${field.excludes}"`)
+    parsed[programNameOf(field.name)] = value
   }
   if (input.exactlyOneOf !== undefined) {
     const [first, second] = input.exactlyOneOf

@@ -2,7 +2,7 @@
 import { EVENTS } from '../contract/event-routes.ts'
 import { COLLECTIONS } from '../contract/insight-routes.ts'
 import type { Route } from '../contract/route.ts'
-import { TRANSACTIONS } from '../contract/transaction-routes.ts'
+import { COMPARISONS, TRANSACTIONS } from '../contract/transaction-routes.ts'
 import type { SlowDetails } from '../services/monitoring/request-history.ts'
 import { subjectOf } from '../services/monitoring/slow-commands.ts'
 import type { Caller } from '../services/requests/caller.ts'
@@ -40,7 +40,7 @@ function operationsOf(route: Route, input: (Lists & Operation) | null): readonly
 const spaceOf = (route: Route, { space }: Operation): Space => space ?? (route.space === 'cache' ? 'cache' : 'value')
 
 const isWrite = ({ kind }: Route, { op }: Operation): boolean =>
-  op === undefined ? kind === 'write' : !['get', 'exists', 'missing', 'value', 'revision'].includes(op)
+  op === undefined ? kind === 'write' : op !== 'get' && !(op in COMPARISONS)
 
 /** Call this for every request that has been answered. */
 export function noteTraffic(ctx: RequestContext, deps: AppDeps, caller: Caller, route: Route, nowMs: number): void {

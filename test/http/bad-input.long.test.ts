@@ -91,6 +91,7 @@ const WRONG_TYPES: Readonly<Record<FieldType, readonly unknown[]>> = {
   value: [1, true, {}, ['a'], null],
   encoding: ['utf8', 1, true, {}],
   increment: [1.5, 2 ** 60, true, {}, null],
+  bound: [1.5, 2 ** 60, 'x', true, {}, null],
   floor: [1.5, 'x', true, {}, 2 ** 60],
   offset: ['1', 1.5, true, {}, 2 ** 60],
   count: ['1', 1.5, true, {}, 2 ** 60],

@@ -10,6 +10,7 @@ export const TOPICS = ['t.a', 't.b', 'u'] as const
 const LARGE_VALUE_ODDS = 16
 const LARGE_VALUE_BYTES = 2_000
 const TTL_RATE = 0.4
+const KEEP_TTL_RATE = 0.2
 const EXPIRY_STEP_MS = 1_000
 const TTL_MS_MIN = 30
 const TTL_MS_MAX = 2_500
@@ -95,6 +96,10 @@ export class OperationSource {
 
   compare({ tenantId }: Target): Compare {
     const space = this.space()
+    if (this.#random.chance(0.2)) {
+      const [type, bound] = [this.#random.pick(['less', 'greater'] as const), BigInt(this.#random.between(-2, 12))]
+      return { type, space, key: Buffer.from(this.#counter()), bound }
+    }
     const name = this.#random.pick(KEYS)
     const key = Buffer.from(name)
     const seen = this.#seen.get(`${space} ${tenantId} ${name}`)
@@ -110,15 +115,23 @@ export class OperationSource {
   }
 
   #set(type: 'kv.set' | 'kv.setnx', target: Target, space: Space, key: string): OperationCommand {
-    return { type, ...this.#written(target, space, key), value: this.value() }
+    return { type, ...this.#written(target, space, key), ...(type === 'kv.set' && this.#kept()), value: this.value() }
+  }
+
+  /** Sometimes a key whose value is not a number. */
+  #counter(): string {
+    return this.#random.chance(0.1) ? this.#random.pick(KEYS) : this.#random.pick(COUNTERS)
+  }
+
+  #kept(): { keepsTtl?: true } {
+    return this.#random.chance(KEEP_TTL_RATE) ? { keepsTtl: true } : {}
   }
 
   #bump(target: Target, space: Space): OperationCommand {
-    // Sometimes use a key whose value is not a number.
-    const key = this.#random.chance(0.1) ? this.#random.pick(KEYS) : this.#random.pick(COUNTERS)
+    const key = this.#counter()
     const delta = BigInt(this.#random.between(-3, 9))
     const min = this.#random.chance(0.5) ? 0n : null
-    const common = { ...on(target, space, key), ...this.#room(space), ttlMs: 0, delta }
+    const common = { ...on(target, space, key), ...this.#room(space), ttlMs: this.#ttlMs(target, 0.1), delta }
     const isDecrement = space === 'value' && min !== null && delta < -1n
     return isDecrement ? { type: 'kv.decrement', ...common } : { type: 'kv.bump', ...common, min }
   }
@@ -126,7 +139,7 @@ export class OperationSource {
   /** Expects the value that a client has last seen, so it only sometimes succeeds. */
   #cas(target: Target, space: Space, key: string): OperationCommand {
     const seen = this.#seen.get(`${space} ${target.tenantId} ${key}`)
-    const command = { ...this.#written(target, space, key), newValue: this.value() }
+    const command = { ...this.#written(target, space, key), ...this.#kept(), newValue: this.value() }
     if (this.#random.chance(0.5)) return { type: 'kv.cas-revision', ...command, revision: seen?.revision ?? 0 }
     return { type: 'kv.cas', ...command, oldValue: Buffer.from(seen?.value ?? 'none', 'latin1') }
   }

@@ -8,6 +8,7 @@ export const GOOD: Readonly<Record<FieldType, unknown>> = {
   value: 'a value',
   encoding: null,
   increment: '1',
+  bound: '1',
   floor: 0,
   offset: 0,
   count: 10,

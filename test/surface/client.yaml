@@ -511,6 +511,34 @@ insi-client:
   RedisCommand: readonly (string | number | Uint8Array<ArrayBufferLike>)[]
   RedisReply: string | number | RedisReply[] | Uint8Array<ArrayBufferLike> | null
   Comparison:
+    greater:
+      op:
+        - greater
+      db?: number | null
+      key: string
+      keyEncoding?:
+        - 'null'
+        - base64
+        - escaped
+      space?:
+        - 'null'
+        - cache
+        - value
+      value: string | number | bigint
+    less:
+      op:
+        - less
+      db?: number | null
+      key: string
+      keyEncoding?:
+        - 'null'
+        - base64
+        - escaped
+      space?:
+        - 'null'
+        - cache
+        - value
+      value: string | number | bigint
     exists:
       op:
         - exists
@@ -572,9 +600,8 @@ insi-client:
     bump:
       op:
         - bump
-      key: string
-      value: string
       db?: number | null
+      key: string
       keyEncoding?:
         - 'null'
         - base64
@@ -584,6 +611,8 @@ insi-client:
         - 'null'
         - cache
         - value
+      ttlMs?: number | null
+      value: string | number | bigint
     cas:
       op:
         - cas
@@ -593,6 +622,7 @@ insi-client:
       encoding?:
         - 'null'
         - base64
+      keepTtl?: boolean | null
       keyEncoding?:
         - 'null'
         - base64
@@ -661,6 +691,7 @@ insi-client:
       encoding?:
         - 'null'
         - base64
+      keepTtl?: boolean | null
       keyEncoding?:
         - 'null'
         - base64
@@ -1321,6 +1352,7 @@ insi-client:
         signal?: AbortSignal
         timeoutMs?: number
         ttlMs?: number
+        keepTtl?: boolean
       returns: Promise<number>
     setnx:
       required arguments: '2'
@@ -1339,6 +1371,7 @@ insi-client:
         signal?: AbortSignal
         timeoutMs?: number
         ttlMs?: number
+        keepTtl?: boolean
       returns: Promise<number>
     getdel:
       required arguments: '1'
@@ -1359,7 +1392,10 @@ insi-client:
     delete:
       required arguments: '1'
       argument 1: string
-      argument 2: as CallOptions
+      argument 2:
+        signal?: AbortSignal
+        timeoutMs?: number
+        revision?: number
       returns: Promise<number>
     deleteRange:
       required arguments: '1'
@@ -1644,6 +1680,7 @@ insi-client:
         signal?: AbortSignal
         timeoutMs?: number
         floor?: number | bigint | null
+        ttlMs?: number
       returns: Promise<number>
     databases:
       required arguments: '1'
@@ -1679,6 +1716,7 @@ insi-client:
         signal?: AbortSignal
         timeoutMs?: number
         ttlMs?: number
+        keepTtl?: boolean
       returns: Promise<number>
     setnx:
       required arguments: '2'
@@ -1697,6 +1735,7 @@ insi-client:
         signal?: AbortSignal
         timeoutMs?: number
         ttlMs?: number
+        keepTtl?: boolean
       returns: Promise<number>
     getdel:
       required arguments: '1'
@@ -1717,7 +1756,10 @@ insi-client:
     delete:
       required arguments: '1'
       argument 1: string
-      argument 2: as CallOptions
+      argument 2:
+        signal?: AbortSignal
+        timeoutMs?: number
+        revision?: number
       returns: Promise<number>
     deleteRange:
       required arguments: '1'

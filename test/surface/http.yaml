@@ -168,6 +168,7 @@ routes:
       key_encoding:
         - base64
         - escaped
+      keep_ttl: boolean
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -223,6 +224,7 @@ routes:
       key_encoding:
         - base64
         - escaped
+      keep_ttl: boolean
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -365,6 +367,7 @@ routes:
       key_encoding:
         - base64
         - escaped
+      ttl_ms: integer
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -545,6 +548,7 @@ routes:
       key_encoding:
         - base64
         - escaped
+      keep_ttl: boolean
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -600,6 +604,7 @@ routes:
       key_encoding:
         - base64
         - escaped
+      keep_ttl: boolean
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -1078,6 +1083,7 @@ routes:
             key_encoding:
               - base64
               - escaped
+            keep_ttl: boolean
         setnx:
           permissions: write
           required fields: key, value
@@ -1115,6 +1121,7 @@ routes:
             key_encoding:
               - base64
               - escaped
+            keep_ttl: boolean
         bump:
           permissions: read, write
           required fields: key, value
@@ -1129,6 +1136,7 @@ routes:
             key_encoding:
               - base64
               - escaped
+            ttl_ms: integer
         expire:
           permissions: write
           required fields: key, ttl_ms
@@ -1257,6 +1265,32 @@ routes:
             key_encoding:
               - base64
               - escaped
+        less:
+          permissions: read
+          required fields: key, value
+          fields:
+            space:
+              - value
+              - cache
+            key: string
+            value: string
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
+        greater:
+          permissions: read
+          required fields: key, value
+          fields:
+            space:
+              - value
+              - cache
+            key: string
+            value: string
+            db: integer
+            key_encoding:
+              - base64
+              - escaped
       then:
         set:
           permissions: write
@@ -1274,6 +1308,7 @@ routes:
             key_encoding:
               - base64
               - escaped
+            keep_ttl: boolean
         setnx:
           permissions: write
           required fields: key, value
@@ -1311,6 +1346,7 @@ routes:
             key_encoding:
               - base64
               - escaped
+            keep_ttl: boolean
         bump:
           permissions: read, write
           required fields: key, value
@@ -1325,6 +1361,7 @@ routes:
             key_encoding:
               - base64
               - escaped
+            ttl_ms: integer
         expire:
           permissions: write
           required fields: key, ttl_ms
@@ -1389,6 +1426,7 @@ routes:
             key_encoding:
               - base64
               - escaped
+            keep_ttl: boolean
         setnx:
           permissions: write
           required fields: key, value
@@ -1426,6 +1464,7 @@ routes:
             key_encoding:
               - base64
               - escaped
+            keep_ttl: boolean
         bump:
           permissions: read, write
           required fields: key, value
@@ -1440,6 +1479,7 @@ routes:
             key_encoding:
               - base64
               - escaped
+            ttl_ms: integer
         expire:
           permissions: write
           required fields: key, ttl_ms

@@ -30,6 +30,7 @@ insic:
       requires: <key> <value>
       flags:
         --ttl: text
+        --keep-ttl: no value
         --file: text
         --db: integer
         --key-encoding: text
@@ -44,6 +45,7 @@ insic:
       requires: <key> <old> <new>
       flags:
         --ttl: text
+        --keep-ttl: no value
         --by-revision: no value
         --file: text
         --db: integer
@@ -52,6 +54,7 @@ insic:
       requires: <key> <int>
       flags:
         --min: text
+        --ttl: text
         --db: integer
         --key-encoding: text
     delete:
@@ -162,6 +165,7 @@ insic:
       requires: <key> <value>
       flags:
         --ttl: text
+        --keep-ttl: no value
         --file: text
         --db: integer
         --key-encoding: text
@@ -181,6 +185,7 @@ insic:
       requires: <key> <old> <new>
       flags:
         --ttl: text
+        --keep-ttl: no value
         --by-revision: no value
         --file: text
         --db: integer

@@ -10,7 +10,7 @@ import { keyPages } from '../../client/key-pages.ts'
 import type { ReadPage } from '../../client/key-pages.ts'
 import { KeyValueStore, requireKey } from '../../client/key-values.ts'
 import type { KeyGroup } from '../../client/key-values.ts'
-import type { StoredEntry } from '../../client/stored-entry.ts'
+import type { ReplaceOptions, StoredEntry } from '../../client/stored-entry.ts'
 import type { ChangeStream, FrameOf, KeyChange, WatchFrame, WatchOptions } from '../../client/watch.ts'
 import { encodeValue } from '../../contract/encoded-value.ts'
 import { VALUES, CACHE } from '../../contract/key-value-routes.ts'
@@ -49,7 +49,7 @@ const SPECIAL_COMMANDS: Readonly<Record<string, StoreCommand>> = {
     const newValue = await valueArgument(context, 2)
     const isByRevision = context.flags['by-revision'] === true
     const change = isByRevision ? { revision: parseRevision(old), newValue } : { oldValue: old, newValue }
-    await store.cas(argument(context, 0), change, { ttlMs: durationFlag(context, 'ttl') })
+    await store.cas(argument(context, 0), change, ttlFlags(context))
     succeed(context)
   },
   async ttl(context, store) {
@@ -119,7 +119,14 @@ async function warnIfHidden(context: CommandContext, space: Space): Promise<void
   )
 }
 
-/** Calls `route` with --ttl and the arguments, each in the field with the same name. Prints the value or number in the response, or OK. */
+function ttlFlags(context: CommandContext): ReplaceOptions {
+  const ttlMs = durationFlag(context, 'ttl')
+  if (context.flags['keep-ttl'] !== true) return { ttlMs }
+  if (ttlMs !== undefined) throw invalidArgument('--keep-ttl cannot be combined with --ttl')
+  return { keepTtl: true }
+}
+
+/** Calls `route` with the TTL and the arguments, each in the field with the same name. Prints the value or number in the response, or OK. */
 function operation(route: Route): Run {
   return async (context) => {
     const values: Record<string, Value> = {}
@@ -130,7 +137,7 @@ function operation(route: Route): Run {
       else others[programNameOf(name)] = context.args[at]
       if (type === 'key') requireKey(argument(context, at))
     }
-    const input = { ...others, ...valueFields(values), ...scopeFlags(context), ttlMs: durationFlag(context, 'ttl') }
+    const input = { ...others, ...valueFields(values), ...scopeFlags(context), ...ttlFlags(context) }
     const output = await context.http().ask(route, input)
     if (route.output === undefined) return succeed(context)
     const json = route.output.toWire(output) as { data: string | number; encoding?: 'base64' }
@@ -213,7 +220,8 @@ async function bump(context: CommandContext): Promise<void> {
   const value = String(parseIncrement(argument(context, 1)))
   const min = parseFloor(textFlag(context, 'min'))
   requireKey(key)
-  const { data, warning } = await context.http().ask(VALUES.bump, { ...scopeFlags(context), key, value, min })
+  const input = { ...scopeFlags(context), key, value, min, ttlMs: durationFlag(context, 'ttl') }
+  const { data, warning } = await context.http().ask(VALUES.bump, input)
   // Scripts expect OK.
   context.result([context.output.isTerminal ? data : OK_LINE], { key, value: data, warning })
   if (warning !== undefined && context.format === 'table')

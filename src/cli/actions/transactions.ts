@@ -2,8 +2,9 @@
 import { text as joined } from 'node:stream/consumers'
 import { messageOf } from '../../base/errors.ts'
 import { ClientError } from '../../client/errors.ts'
-import type { Operation, OperationResult } from '../../client/transactions.ts'
+import type { OperationResult } from '../../client/transactions.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
+import type { InputOf } from '../../contract/route.ts'
 import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
 import { invalidArgument, EXIT } from '../command.ts'
 import type { CommandContext } from '../command.ts'
@@ -19,6 +20,8 @@ const BATCH_MEMBERS: readonly string[] = ['operations']
 const ITEM = /\b(operations|compare|then|else)\[(\d+)\]/
 
 type JsonObject = Readonly<Record<string, unknown>>
+/** As it is in the file, and is sent. */
+type Operation = InputOf<typeof TRANSACTIONS.batch>['operations'][number]
 
 export async function batch(context: CommandContext): Promise<void> {
   const { text, name } = await readInput(context)

@@ -12,6 +12,7 @@ const ttlFlag = (byDefault: string) =>
   flag('--ttl <duration>', `Expire after this time, for example 30m. Default: ${byDefault}.`)
 const TTL = ttlFlag('never')
 const CACHE_TTL = ttlFlag('the default cache TTL')
+const KEEP_TTL = flag('--keep-ttl', 'If the key exists, keep its expiration. Not with --ttl.')
 const SOURCE = flag('--file <path>', 'Read the new value from this file instead, unchanged.')
 const TARGET = flag(
   '--file <path>',
@@ -50,10 +51,11 @@ const VALUES = {
   set: {
     summary: 'Create or replace a value.',
     args: [KEY, VALUE],
-    flags: [TTL, SOURCE],
+    flags: [TTL, KEEP_TTL, SOURCE],
     examples: {
       'set user Alice': 'prints OK once a quorum has stored it on disk',
       'set session:abc user:123 --ttl 30m': 'expires in half an hour',
+      'set session:abc user:456 --keep-ttl': 'expires at the same time as before',
       'set avatar --file avatar.png': 'stores its content as a value',
       'set config - < config.json': 'stores stdin',
     },
@@ -72,7 +74,7 @@ const VALUES = {
       parameter('<old>', 'The expected current value.', { content: 'private' }),
       parameter('<new>', `The new value. ${FROM_FILE}`, { orFlag: 'file', content: 'private' }),
     ],
-    flags: [TTL, BY_REVISION, SOURCE],
+    flags: [TTL, KEEP_TTL, BY_REVISION, SOURCE],
     failure: 'CAS failed',
     examples: {
       'cas user Alice Bob': 'exits with 1 if the value is not Alice',
@@ -82,11 +84,15 @@ const VALUES = {
   bump: {
     summary: 'Add to a number. A missing key counts as 0. A decrement that would cross 0 stops there.',
     args: [KEY, parameter('<int>', 'The 64-bit integer to add. May be negative.')],
-    flags: [flag('--min <int>', 'The lowest result, or none to allow any.')],
+    flags: [
+      flag('--min <int>', 'The lowest result, or none to allow any.'),
+      flag('--ttl <duration>', 'If this creates the key, let it expire after this time. Default: never.'),
+    ],
     examples: {
       'bump visits 1': 'adds one; on a terminal, prints the new number',
       'bump visits -10': 'subtracts ten, but stops at 0',
       'bump balance -10 --min none': 'can go below 0',
+      'bump logins:alice 1 --ttl 1m': 'counts for a minute, and then starts over',
       '-o json bump visits 1': 'prints the new number in scripts, too',
     },
   },
@@ -259,7 +265,7 @@ const CACHE = {
   set: {
     ...set,
     summary: 'Create or replace a cache entry. It expires after the default TTL or --ttl.',
-    flags: [CACHE_TTL, SOURCE],
+    flags: [CACHE_TTL, KEEP_TTL, SOURCE],
     examples: {
       'set session:abc user:123': 'prints OK',
       'set session:abc user:123 --ttl 30m': 'expires in half an hour',
@@ -280,7 +286,7 @@ const CACHE = {
   cas: {
     ...cas,
     summary: 'Replace a cache entry only if it still equals OLD (compare-and-swap).',
-    flags: [CACHE_TTL, BY_REVISION, SOURCE],
+    flags: [CACHE_TTL, KEEP_TTL, BY_REVISION, SOURCE],
     failure: 'Cache cas failed',
     examples: { 'cas lease:job1 worker7 worker8': 'exits with 1 if the entry is not worker7' },
   },
@@ -343,6 +349,8 @@ export const TRANSACTION_COMMANDS = commandsOf('key', {
       'insic txn transfer.json': 'prints which list was run',
       [`echo '{"compare":[{"op":"missing","key":"lock"}],"then":[{"op":"set","key":"lock","value":"me"}]}' | insic txn`]:
         'acquires a lock',
+      [`echo '{"compare":[{"op":"greater","key":"visits","value":0}],"then":[{"op":"bump","key":"visits","value":-1}]}' | insic txn`]:
+        'subtracts one only if the number is above 0',
     },
     load: async () => (await import('../actions/transactions.ts')).txn,
   },

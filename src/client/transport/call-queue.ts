@@ -103,7 +103,9 @@ export function operationOf(
   if (operation === undefined || key === undefined) return undefined
   const { op, space } = operation
   const [reads, writes] = space === undefined ? [READS, WRITES] : [CACHE_READS, CACHE_WRITES]
-  const isPossible = canShare && op !== 'getdel' && meta === undefined
+  const isOperation = op !== 'getdel' && meta === undefined && (op !== 'delete' || fields['revision'] === undefined)
+  // Until an upgrade is confirmed, `keep_ttl` is refused, and the other calls of its batch would fail with it.
+  const isPossible = canShare && isOperation && fields['keep_ttl'] === undefined
   const text = isPossible ? JSON.stringify({ ...operation, ...fields }, requireFinite) : ''
   return {
     target: `${key as string}\0${space ?? op === 'publish'}${db as string}`,

@@ -11,13 +11,14 @@ export type RequestFields = Readonly<Record<string, unknown>>
 
 /** Request fields by their API names. */
 export function fieldsOf<Of extends Route>(route: Of, input: InputOf<Of>): RequestFields {
+  const known = route.conditions === undefined ? route.fields : [...route.fields, ...route.conditions]
   const values = input as Readonly<Record<string, unknown>>
   if (route.kind === 'write')
     requireKnown(
       Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)),
-      route.fields.map(({ name }) => programNameOf(name)),
+      known.map(({ name }) => programNameOf(name)),
     )
-  const fields = route.fields.map(({ name, shape }) => {
+  const fields = known.map(({ name, shape }) => {
     const value = values[programNameOf(name)]
     requireFinite(name, value)
     return [name, shape === undefined || value === undefined ? value : shape.toWire(value)]

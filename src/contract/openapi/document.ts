@@ -159,8 +159,14 @@ const DELETE_CONDITIONS = VALUES.delete.conditions.map((field) => ({
   meaning: `${field.meaning} Not for \`getdel\`.`,
 }))
 
+/** The fields of the bodies that several routes share. */
+const SHARED_FIELDS: Readonly<Record<string, readonly RequestField[]>> = {
+  ExistingKey: [...VALUES.delete.fields, ...DELETE_CONDITIONS],
+  NewValue: VALUES.set.fields,
+}
+
 function bodyOf({ fields: own, kind, name }: Route, schemas: Schemas): JsonObject {
-  const fields = nameIn(BODIES, name) === 'ExistingKey' ? [...own, ...DELETE_CONDITIONS] : own
+  const fields = SHARED_FIELDS[nameIn(BODIES, name) ?? ''] ?? own
   const required = requiredNames(fields)
   const properties = fields.map(
     (field) => [field.name, { ...schemaOf(field, schemas), description: field.meaning }] as const,

@@ -14,7 +14,7 @@ export type ParsedOperation = ParsedVariant<typeof OPERATIONS>
 export type StoreOperation =
   | ParsedOperation
   /** Like set, but it also replaces a collection. */
-  | ({ readonly op: 'replace'; readonly space: Space } & RequestOf<'set'>)
+  | ({ readonly op: 'replace'; readonly space: Space } & RequestOf<'setnx'>)
   /** Adds to a number that is written as Redis writes them. */
   | { readonly op: 'count'; readonly space: Space; readonly key: Buffer; readonly delta: bigint }
   | ({ readonly op: 'update'; readonly space: Space; readonly key: Buffer } & Update)
@@ -42,6 +42,8 @@ export interface OperationOptions {
 /** Turns an operation of a caller into a command. */
 export type TranslateOperation = (caller: Caller, operation: StoreOperation) => OperationCommand
 
+const keptTtlOf = ({ keepTtl }: RequestOf<'set' | 'cas'>) => (keepTtl ? ({ keepsTtl: true } as const) : undefined)
+
 export function createCommandOf(
   clock: Clock,
   { evict, retainMs, retainSizeBytes, standardTtlMs }: OperationOptions,
@@ -61,7 +63,7 @@ export function createCommandOf(
         space === 'cache' && evict
           ? { type: 'kv.set', timeMs, space, tenantId, key, evict, value, ttlMs }
           : { type: 'kv.set', timeMs, space, tenantId, key, value, ttlMs }
-      return operation.op === 'set' ? Object.assign(command, { isStrict: true }) : command
+      return operation.op === 'set' ? Object.assign(command, { isStrict: true }, keptTtlOf(operation)) : command
     }
     const target = { timeMs, space, tenantId, key }
     const writeTarget = space === 'cache' && evict ? { ...target, evict } : target
@@ -112,13 +114,18 @@ export function createCommandOf(
         return {
           type: 'kv.bump',
           ...writeTarget,
-          ttlMs: standardTtlMs[space],
+          ttlMs: operation.ttlMs ?? standardTtlMs[space],
           delta: operation.value,
           min: operation.min === false ? null : operation.min,
         }
       case 'cas': {
         const { newValue, oldValue, revision } = operation
-        const command = { ...writeTarget, newValue, ttlMs: operation.ttlMs ?? standardTtlMs[space] }
+        const command = {
+          ...writeTarget,
+          ...keptTtlOf(operation),
+          newValue,
+          ttlMs: operation.ttlMs ?? standardTtlMs[space],
+        }
         return oldValue === null
           ? { type: 'kv.cas-revision', ...command, revision: must(revision, 'cas has either a value or a revision') }
           : { type: 'kv.cas', ...command, oldValue }

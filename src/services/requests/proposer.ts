@@ -6,7 +6,7 @@ import { currentTrace } from '../../base/request-trace.ts'
 import { insiError } from '../../contract/errors.ts'
 import { CLAIM_WAIT_MS_MAX, LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
 import type { Replicator } from '../../peers/replicator.ts'
-import { encodeCommand } from '../../state/commands/command-codec.ts'
+import { BASE_COMMAND_VERSION, encodeCommand } from '../../state/commands/command-codec.ts'
 import { machinesUsedBy } from '../../state/commands/command-needs.ts'
 import { SEND_AGAIN, directOf, writeBarrierAt } from '../../state/commands/commands.ts'
 import type {
@@ -117,10 +117,10 @@ export class Proposer {
   async #replicate(command: Command, isWanted?: () => boolean): Promise<CommandResult> {
     const { cacheGroup, replicator } = this.#deps
     if (!machinesUsedBy(command).cache)
-      return (await replicator.propose(encodeCommand(command), isWanted)) as CommandResult
+      return (await replicator.propose(this.#encode(command), isWanted)) as CommandResult
     const audited = auditedIn(command)
     // The audit log is not part of the cache.
-    const encoded = encodeCommand(audited === undefined ? command : withoutAudit(command))
+    const encoded = this.#encode(audited === undefined ? command : withoutAudit(command))
     if (isWanted?.() === false) throw insiError('NO_LEADER')
     const result = await (isWanted === undefined ? cacheGroup.propose(encoded) : cacheGroup.proposeHere(encoded))
     if (result === null) return (await replicator.propose(encodeCommand(command), isWanted)) as CommandResult
@@ -133,6 +133,14 @@ export class Proposer {
       throw insiError('OUTCOME_UNKNOWN')
     })
     return result
+  }
+
+  /** The leader would refuse a command that is too new as well, but that delays the other writes of this node. */
+  #encode(command: Command): Buffer {
+    const encoded = encodeCommand(command)
+    const version = encoded.readUInt8()
+    if (version <= BASE_COMMAND_VERSION || version <= this.#deps.replicator.channel.commandVersion) return encoded
+    throw insiError('UPGRADE_PENDING')
   }
 
   /**

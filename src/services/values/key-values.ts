@@ -90,7 +90,7 @@ export interface LongRequest extends Abortable {
 }
 
 /** Without a TTL, the space's default TTL applies. */
-type Write<Op extends 'set' | 'setnx' | 'cas'> = Omit<RequestOf<Op>, 'ttlMs'> & { readonly ttlMs?: number | null }
+type Write<Op extends 'set' | 'setnx' | 'cas'> = Omit<RequestOf<Op>, 'keepTtl' | 'ttlMs'> & Partial<RequestOf<Op>>
 
 export interface ListRequest extends Abortable {
   readonly prefix: Buffer
@@ -168,16 +168,16 @@ export function createKeyValues(
   }
 
   /** Until all members support `kv.decrement`, 0 is also the floor of a negative number. */
-  async function decrement(caller: Caller, { key, value: delta }: RequestOf<'bump'>): Promise<AppliedResult> {
+  async function decrement(caller: Caller, { key, ttlMs, value: delta }: RequestOf<'bump'>): Promise<AppliedResult> {
     if (replicator.channel.commandVersion >= VERSION_OF_0_9) {
       const target = { timeMs: clock.nowMs(), space, tenantId: caller.tenantId, key }
       try {
-        return await proposer.applyFor(caller, { type: 'kv.decrement', ...target, ttlMs: 0, delta })
+        return await proposer.applyFor(caller, { type: 'kv.decrement', ...target, ttlMs: ttlMs ?? 0, delta })
       } catch (error) {
         if (!(error instanceof InsiError && error.code === 'UPGRADE_PENDING')) throw error
       }
     }
-    return run(caller, { op: 'bump', space, key, value: delta, min: 0n })
+    return run(caller, { op: 'bump', space, key, value: delta, min: 0n, ttlMs })
   }
 
   return {
@@ -354,7 +354,7 @@ export function createKeyValues(
     expiryText: (expiresAtMs: number) => expiryText(expiresAtMs, replicator.clockAheadMs),
 
     set(caller: Caller, request: Write<'set'>): Promise<AppliedResult> {
-      return run(caller, { op: 'set', space, ttlMs: null, ...request })
+      return run(caller, { op: 'set', space, ttlMs: null, keepTtl: false, ...request })
     },
 
     /** Rejects with KEY_EXISTS. */
@@ -364,7 +364,7 @@ export function createKeyValues(
 
     /** Rejects with CAS_MISMATCH, CAS_KEY_MISSING or, if a revision is expected, REVISION_MISMATCH {current}. */
     cas(caller: Caller, request: Write<'cas'>): Promise<AppliedResult> {
-      return run(caller, { op: 'cas', space, ttlMs: null, ...request })
+      return run(caller, { op: 'cas', space, ttlMs: null, keepTtl: false, ...request })
     },
 
     /** Resolves with the new number as text and its revision. Rejects with NOT_AN_INTEGER or INTEGER_OVERFLOW. */

@@ -12,8 +12,8 @@ import {
   READ_BYTES_PER_REQUEST_MAX,
   WAITING_REQUESTS_PER_TENANT_MAX,
 } from '../../contract/limits.ts'
-import type { ParsedInputOf } from '../../contract/parsed-input.ts'
-import type { TRANSACTIONS } from '../../contract/transaction-routes.ts'
+import type { ParsedInputOf, ParsedVariant } from '../../contract/parsed-input.ts'
+import type { COMPARISONS, TRANSACTIONS } from '../../contract/transaction-routes.ts'
 import { foundHead, isHeadOfPieces, refusalOfHead } from '../../state/collection-records.ts'
 import { isRead, machinesUsedBy } from '../../state/commands/command-needs.ts'
 import { accepted, rejected } from '../../state/commands/commands.ts'
@@ -248,11 +248,7 @@ export class TransactionService {
     caller: Caller,
     { compare: comparisons, ...branches }: ParsedInputOf<typeof TRANSACTIONS.txn>,
   ): Promise<TxnResult> {
-    const compare = comparisons.map(({ op, ...target }) => {
-      // A missing key has revision 0, as for `cas`.
-      const type = 'revision' in target && target.revision === 0 ? 'missing' : op
-      return { type, ...target } as Compare
-    })
+    const compare = comparisons.map(compareOf)
     const thenCommands = this.#commandsOf(caller, branches.then)
     const elseCommands = this.#commandsOf(caller, branches.else)
     checkSize([...thenCommands, ...elseCommands], compare)
@@ -290,6 +286,24 @@ export class TransactionService {
   }
 }
 
+function compareOf(comparison: ParsedVariant<typeof COMPARISONS>): Compare {
+  const { key, space } = comparison
+  switch (comparison.op) {
+    case 'value':
+      return { type: 'value', space, key, value: comparison.value }
+    case 'less':
+    case 'greater':
+      return { type: comparison.op, space, key, bound: comparison.value }
+    case 'revision': {
+      const { revision } = comparison
+      // A missing key has revision 0, as for `cas`.
+      return revision === 0 ? { type: 'missing', space, key } : { type: 'revision', space, key, revision }
+    }
+    default:
+      return { type: comparison.op, space, key }
+  }
+}
+
 function spacesOf(places: readonly Place[]): readonly Space[] {
   const first = places[0]?.space
   if (first === undefined) return []
@@ -313,8 +327,9 @@ function rejectedTxn(
   reason: string = ERRORS[code].meaning,
 ): Error {
   const operation = details?.['operation']
-  if (operation === undefined) return rejectionError(code, details)
-  return insiError(code, `operation ${operation}: ${reason}`, details)
+  if (operation !== undefined) return insiError(code, `operation ${operation}: ${reason}`, details)
+  if (code !== 'NOT_AN_INTEGER') return rejectionError(code, details)
+  return insiError(code, 'A key in a less or greater comparison does not hold an integer. Nothing was changed')
 }
 
 function checkSize(commands: readonly OperationCommand[], compare: readonly Compare[] = []): void {

@@ -34,6 +34,7 @@ import type {
   PutCommand,
   ReceiptCommand,
   RejectionCode,
+  ReplacingCommand,
   TenantLimits,
   UpdateCommand,
 } from '../commands/commands.ts'
@@ -335,14 +336,13 @@ function write(
   tx: EntryContext,
   cell: Cell,
   limits: TenantLimits,
-  { ttlMs, evict = false }: { readonly ttlMs: number; readonly evict?: boolean },
+  { ttlMs, evict = false, keepsTtl }: ReplacingCommand & { readonly ttlMs: number },
   value: Uint8Array,
 ): CommandResult {
-  const expiresAtMs = expiryOf(ttlMs, tx.timeMs)
-  return (
-    store(tx, cell, ttlMs === 0 ? ['set'] : ['set', 'expire'], { limits, value, expiresAtMs, evict }) ??
-    accepted(tx.index)
-  )
+  const kept = keepsTtl && liveRecord(tx, cell)
+  const expiresAtMs = kept ? kept.expiresAtMs : expiryOf(ttlMs, tx.timeMs)
+  const events: KeyEvent[] = kept || ttlMs === 0 ? ['set'] : ['set', 'expire']
+  return store(tx, cell, events, { limits, value, expiresAtMs, evict }) ?? accepted(tx.index)
 }
 
 /** Whether the record would fit if the cache were empty. If not, nothing is evicted for it. `currentBytes` is the size of its value. */

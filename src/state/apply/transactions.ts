@@ -23,6 +23,7 @@ import { applyKv } from './key-values.ts'
 import { afterForgetting } from './once.ts'
 import { cellOf, liveRecord } from './records.ts'
 import { fetchPieces, wholeRecord } from './string-parts.ts'
+import { counterIn } from './updated.ts'
 
 export async function applyTxn(tx: EntryContext, command: TxnCommand): Promise<CommandResult> {
   const { compare, tenantId } = command
@@ -81,13 +82,17 @@ async function compareAll(
     if (tx.writes.isEntryFull) return rejected('TOO_MUCH_STORED_DATA')
     const { key, space } = must(compares[0], 'a group is not empty')
     const cell = cellOf(tx, space, tenantId, key)
-    const needsValue = compares.some(({ type }) => type === 'value')
+    const needsNumber = compares.some((compare) => 'bound' in compare)
+    const needsValue = needsNumber || compares.some(({ type }) => type === 'value')
     const fetched = needsValue ? fetchPieces(tx, cell) : undefined
     if (fetched !== undefined) await fetched
     const record = (needsValue ? wholeRecord : liveRecord)(tx, cell)
     if (record?.isLost === true && (needsValue || compares.some(({ type }) => type === 'revision')))
       return rejected('VALUE_LOST')
     if (needsValue && record?.isCollection === true && !isLongString(record)) return rejected('WRONG_TYPE')
+    // Either branch would act on an answer that does not exist.
+    if (needsNumber && (isLongString(record) || counterIn(record?.payload) === undefined))
+      return rejected('NOT_AN_INTEGER')
     succeeded &&= compares.every((compare) => holds(record, compare))
     const pause = tx.writes.pause()
     if (pause !== undefined) await pause
@@ -187,6 +192,11 @@ function holds(record: RecordContent | undefined, compare: Compare): boolean {
       return record === undefined
     case 'revision':
       return record?.revision === compare.revision
+    case 'less':
+    case 'greater': {
+      const number = must(counterIn(record?.payload), 'the value is an integer')
+      return compare.type === 'less' ? number < compare.bound : number > compare.bound
+    }
     default:
       return unreachable(compare)
   }

@@ -52,13 +52,17 @@ export function needsString({ change, conditions, withValue }: Update): boolean 
   return change.type !== 'none' && change.type !== 'set' && change.type !== 'delete'
 }
 
+/** The number in a counter. A missing one counts as 0. Undefined if the value is not a 64-bit integer. */
+export function counterIn(current: Buffer | undefined, format = INTEGER_TEXT): bigint | undefined {
+  return current === undefined ? 0n : parseInt64(current.toString('latin1', 0, 32), format)
+}
+
 /** The text of the sum, or why there is none. */
 export function bumped(
   current: Buffer | undefined,
   { delta, isStrict, min }: Pick<BumpCommand, 'delta' | 'isStrict' | 'min'>,
 ): Buffer | 'NOT_AN_INTEGER' | 'INTEGER_OVERFLOW' {
-  const format = isStrict === true ? STRICT_INTEGER_TEXT : INTEGER_TEXT
-  const number = current === undefined ? 0n : parseInt64(current.toString('latin1', 0, 32), format)
+  const number = counterIn(current, isStrict === true ? STRICT_INTEGER_TEXT : INTEGER_TEXT)
   if (number === undefined) return 'NOT_AN_INTEGER'
   const sum = number + delta
   const result = min !== null && sum < min ? min : sum

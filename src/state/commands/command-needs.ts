@@ -3,7 +3,7 @@ import { PREFIXES, dataKey } from '../../storage/keyspace.ts'
 import { valueBytesOf } from '../collection-records.ts'
 import type { StateReader } from '../state-reader.ts'
 import { COMMAND_KINDS } from './command-kinds.ts'
-import { directOf, operationsIn } from './commands.ts'
+import { comparesIn, directOf, operationsIn } from './commands.ts'
 import type { Command, Compare, DirectCommand, KvCommand, OperationCommand, Space, TenantId } from './commands.ts'
 import { isOperation } from './operation-codec.ts'
 
@@ -26,10 +26,6 @@ export function machinesUsedBy(command: Command): UsedMachines {
   if (command.type === 'restore.write') return union(command.records)
   const operations = operationsIn(command)
   return operations === undefined ? STATE_ONLY : union([...comparesIn(command), ...operations])
-}
-
-function comparesIn(command: Command): readonly Compare[] {
-  return 'compare' in command ? command.compare : []
 }
 
 function union(parts: readonly (OperationCommand | { readonly space: 'value' | 'cache' })[]): UsedMachines {

@@ -34,6 +34,12 @@ interface WriteCommand extends KeyCommand {
   readonly evict?: boolean
 }
 
+/** A write that can replace a value. */
+export interface ReplacingCommand extends WriteCommand {
+  /** An existing key keeps its expiration, and `ttlMs` is only for a new one. */
+  readonly keepsTtl?: true
+}
+
 /** Stores a value. kv.setnx is rejected with KEY_EXISTS if the key exists. `ttlMs` counts from the time of the command. 0 means no expiration. */
 interface SetCommand<Type> extends WriteCommand {
   readonly type: Type
@@ -44,7 +50,7 @@ interface SetCommand<Type> extends WriteCommand {
 }
 
 /** Replaces the value if it equals `oldValue`. Rejected with CAS_MISMATCH or CAS_KEY_MISSING. */
-export interface CasCommand extends WriteCommand {
+export interface CasCommand extends ReplacingCommand {
   readonly type: 'kv.cas'
   readonly oldValue: Uint8Array
   readonly newValue: Uint8Array
@@ -52,7 +58,7 @@ export interface CasCommand extends WriteCommand {
 }
 
 /** Replaces the value if its revision is `revision`. 0 means that the key must not exist. Rejected with REVISION_MISMATCH {current}. */
-export interface CasRevisionCommand extends WriteCommand {
+export interface CasRevisionCommand extends ReplacingCommand {
   readonly type: 'kv.cas-revision'
   readonly revision: number
   readonly newValue: Uint8Array
@@ -161,6 +167,8 @@ export type Compare = { readonly space: Space; readonly key: Uint8Array } & (
   | { readonly type: 'missing' }
   /** The key exists with this revision. */
   | { readonly type: 'revision'; readonly revision: number }
+  /** The key's number is less or greater than `bound`. It is read as in a bump, and rejected in the same way. */
+  | { readonly type: 'less' | 'greater'; readonly bound: bigint }
 )
 
 /**
@@ -236,7 +244,7 @@ export interface AuditedCommand extends Timed {
 
 /** The commands for a single key. */
 export type KvCommand =
-  | SetCommand<'kv.set'>
+  | (SetCommand<'kv.set'> & ReplacingCommand)
   | SetCommand<'kv.setnx'>
   | CasCommand
   | CasRevisionCommand
@@ -268,6 +276,11 @@ export function isBlobPut(command: Command): command is CommandOf<'blob.put' | '
 export function operationsIn(command: Command): readonly OperationCommand[] | undefined {
   if (command.type === 'txn') return [...command.then, ...command.else]
   return 'commands' in command ? command.commands : undefined
+}
+
+/** The comparisons of a txn or guarded. */
+export function comparesIn(command: Command): readonly Compare[] {
+  return 'compare' in command ? command.compare : []
 }
 
 /** Commands that can be nested in another command. Their `timeMs` is that of the containing command. */

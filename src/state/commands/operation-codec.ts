@@ -17,9 +17,9 @@
 //   batch         tenantId u32 | operations
 //   guarded       tenantId u32 | isAtomic u8 | comparisons | operations
 //
-//   space         0 value, 1 cache, 2 cache with `evict`. For set, plus 4 with `isStrict`
+//   space         0 value, 1 cache, 2 cache with `evict`. For set, plus 4 with `isStrict`. For set, cas and cas-revision, plus 8 with `keepsTtl`
 //   operations    count u16 | for each: size u32 | type u8 | body
-//   comparisons   count u16 | for each: type u8 | space u8 | key (u16 length) | value (u32 length), revision u48 or nothing
+//   comparisons   count u16 | for each: type u8 | space u8 | key (u16 length) | value (u32 length), revision u48, bound i64 or nothing
 import { assert, unreachable } from '../../base/assert.ts'
 import { struct } from '../../base/binary-fields.ts'
 import type { Field } from '../../base/binary-fields.ts'
@@ -33,6 +33,7 @@ import type {
   Compare,
   GuardedCommand,
   OperationCommand,
+  ReplacingCommand,
   Space,
   TenantId,
   TxnCommand,
@@ -44,7 +45,9 @@ import { copy, patch, put, update } from './update-codec.ts'
 const SPACE_CODES = { value: 0, cache: 1 } as const satisfies Readonly<Record<Space, number>>
 const EVICTING_CACHE_CODE = 2
 const STRICT_SET_BIT = 4
-const COMPARE_CODES = { value: 0, exists: 1, missing: 2, revision: 3 } as const
+const KEEP_TTL_BIT = 8
+const FLAG_BITS = STRICT_SET_BIT | KEEP_TTL_BIT
+const COMPARE_CODES = { value: 0, exists: 1, missing: 2, revision: 3, less: 4, greater: 5 } as const
 
 const INT64_BYTES = 8
 const STRICT_CODE = 2
@@ -79,7 +82,7 @@ export const OPERATION_FORMATS: {
   'kv.set': {
     code: 1,
     write: (writer, command) =>
-      void writeKey(writer, command, command.isStrict ? STRICT_SET_BIT : 0)
+      void writeKey(writer, command, (command.isStrict ? STRICT_SET_BIT : 0) | keepTtlBitOf(command))
         .uint48(command.ttlMs)
         .raw(command.value),
     read: readSet,
@@ -92,9 +95,12 @@ export const OPERATION_FORMATS: {
   'kv.cas': {
     code: 3,
     write: (writer, command) =>
-      void writeKey(writer, command).uint48(command.ttlMs).bytes32(command.oldValue).raw(command.newValue),
+      void writeKey(writer, command, keepTtlBitOf(command))
+        .uint48(command.ttlMs)
+        .bytes32(command.oldValue)
+        .raw(command.newValue),
     read: (reader) => {
-      const head = { ...readWriteKey(reader), ttlMs: reader.uint48() }
+      const head = { ...readReplacedKey(reader), ttlMs: reader.uint48() }
       return { ...head, oldValue: reader.bytes32(), newValue: reader.rest() }
     },
   },
@@ -123,9 +129,12 @@ export const OPERATION_FORMATS: {
   'kv.cas-revision': {
     code: 6,
     write: (writer, command) =>
-      void writeKey(writer, command).uint48(command.ttlMs).uint48(command.revision).raw(command.newValue),
+      void writeKey(writer, command, keepTtlBitOf(command))
+        .uint48(command.ttlMs)
+        .uint48(command.revision)
+        .raw(command.newValue),
     read: (reader) => {
-      const head = { ...readWriteKey(reader), ttlMs: reader.uint48() }
+      const head = { ...readReplacedKey(reader), ttlMs: reader.uint48() }
       return { ...head, revision: reader.uint48(), newValue: reader.rest() }
     },
   },
@@ -179,9 +188,9 @@ export function readOperation(reader: ByteReader, typeCode: number, timeMs: numb
 
 function readSet(reader: ByteReader, timeMs = 0): CommandOf<'kv.set'> {
   const code = reader.uint8()
-  const { tenantId, evict, key, space } = readWriteKey(reader, code & ~STRICT_SET_BIT)
+  const { tenantId, evict, key, space } = readWriteKey(reader, code & ~FLAG_BITS)
   const plain = { type: 'kv.set', timeMs, space, tenantId, key, ttlMs: reader.uint48(), value: reader.rest() } as const
-  const command = evict === true ? { ...plain, evict } : plain
+  const command = withKeptTtl(evict === true ? { ...plain, evict } : plain, code)
   return code & STRICT_SET_BIT ? { ...command, isStrict: true } : command
 }
 
@@ -287,9 +296,7 @@ export function readGuarded(reader: ByteReader, timeMs: number): GuardedCommand 
 /** Whether an operation is on the cache, from its first byte. Undefined if the type is not an operation. */
 export function operationNamesCache(reader: ByteReader, typeCode: number): boolean | undefined {
   if (!OPERATIONS_BY_CODE.has(typeCode)) return undefined
-  return (
-    typeCode !== OPERATION_FORMATS['event.publish'].code && (reader.uint8() & ~STRICT_SET_BIT) !== SPACE_CODES.value
-  )
+  return typeCode !== OPERATION_FORMATS['event.publish'].code && (reader.uint8() & ~FLAG_BITS) !== SPACE_CODES.value
 }
 
 /** The same for a txn, batch or guarded that consists of these parts. */
@@ -354,6 +361,7 @@ function writeCompare(writer: ByteWriter, compare: Compare): void {
   writer.uint8(COMPARE_CODES[compare.type]).uint8(SPACE_CODES[compare.space]).bytes16(compare.key)
   if (compare.type === 'value') writer.bytes32(compare.value)
   if (compare.type === 'revision') writer.uint48(compare.revision)
+  if ('bound' in compare) writer.int64(compare.bound)
 }
 
 function readCompare(reader: ByteReader): Compare {
@@ -369,6 +377,10 @@ function readCompare(reader: ByteReader): Compare {
       return { type: 'missing', space, key }
     case COMPARE_CODES.revision:
       return { type: 'revision', space, key, revision: reader.uint48() }
+    case COMPARE_CODES.less:
+      return { type: 'less', space, key, bound: reader.int64() }
+    case COMPARE_CODES.greater:
+      return { type: 'greater', space, key, bound: reader.int64() }
     default:
       throw new MalformedBytes('a comparison has an unknown type')
   }
@@ -396,6 +408,17 @@ function readWriteKey(reader: ByteReader, code = reader.uint8()): Target {
   const space = code === SPACE_CODES.value ? 'value' : 'cache'
   const target = { space, tenantId: reader.uint32(), key: reader.bytes16() } as const
   return code === EVICTING_CACHE_CODE ? { ...target, evict: true } : target
+}
+
+const keepTtlBitOf = ({ keepsTtl }: Pick<ReplacingCommand, 'keepsTtl'>): number => (keepsTtl ? KEEP_TTL_BIT : 0)
+
+function withKeptTtl<Of extends Target>(target: Of, code: number): Of {
+  return code & KEEP_TTL_BIT ? { ...target, keepsTtl: true } : target
+}
+
+/** The key of a command that can also keep its TTL. */
+function readReplacedKey(reader: ByteReader, code = reader.uint8()): Target {
+  return withKeptTtl(readWriteKey(reader, code & ~KEEP_TTL_BIT), code)
 }
 
 function withinMax(count: number, countMax: number): number {

@@ -73,7 +73,7 @@ const untyped = (value: unknown): never => value as never
 
 test.each<[string, () => unknown]>([
   ['ttlMs', () => insi.blobs.set('a', 'b', untyped({ ttlMs: 1 }))],
-  ['ttlMs', () => insi.values.bump('a', 1, untyped({ ttlMs: 1 }))],
+  ['keepTtl', () => insi.values.setnx('a', 'b', untyped({ keepTtl: true }))],
   ['ttlMs', () => insi.values.cas('a', untyped({ revision: 0, newValue: 'b', ttlMs: 1 }))],
   ['content', () => insi.values.delete('a', untyped({ content: '{"key":"b"}' }))],
   ['disk', () => insi.limits.set('a', untyped({ disk: 1 }))],

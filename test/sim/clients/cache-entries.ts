@@ -26,10 +26,15 @@ export const cacheEntries: Application = (tenant) => {
     const old = await get(node, VALUES, 'mixed')
     if (old === null) return
     const [key, value] = [Buffer.from('mixed'), Buffer.from(`${old + 1}`)]
-    const sets = BOTH_SPACES.map((space) => ({ op: 'set', space, key, value, ttlMs: 0 }) as const)
+    // Both need the newest commands, so most writes do without them.
+    const [keepTtl, comparesNumber] = [random.chance(0.2), random.chance(0.2)]
+    const sets = BOTH_SPACES.map((space) => ({ op: 'set', space, key, value, ttlMs: 0, keepTtl }) as const)
+    const isLess = { type: 'less', space: 'value', key, bound: BigInt(old + 1) } as const
     const isSame = { type: old === 0 ? 'missing' : 'value', space: 'value', key, value: Buffer.from(`${old}`) } as const
     await mixed.add(async () => {
-      const outcome = await transactions.run(caller, sets, { compare: [isSame], isAtomic: true }).catch(nullIfRefused)
+      const outcome = await transactions
+        .run(caller, sets, { compare: [comparesNumber ? isLess : isSame], isAtomic: true })
+        .catch(nullIfRefused)
       return outcome?.succeeded === true ? old + 1 : null
     })
   })
@@ -62,7 +67,14 @@ export const cacheEntries: Application = (tenant) => {
   // Root fills the cache, and only its own entries may be evicted for that.
   tenant.repeat(Number(random.chance(0.2)), 600, (_node, { transactions }) =>
     transactions.run(ROOT_CALLER, [
-      { op: 'set', space: 'cache', key: Buffer.from(`filler ${random.int(8)}`), value: FILLER, ttlMs: 0 },
+      {
+        op: 'set',
+        space: 'cache',
+        key: Buffer.from(`filler ${random.int(8)}`),
+        value: FILLER,
+        ttlMs: 0,
+        keepTtl: false,
+      },
     ]),
   )
   return async () => {

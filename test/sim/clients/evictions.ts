@@ -25,7 +25,14 @@ export const evictions: Application = (tenant) => {
     const key = `${writes.length}`.padStart(KEY_BYTES, '0')
     const one = { key, startMs: clock.monotonicMs(), lossCount: tenant.lossCount, isDone: false }
     writes.push(one)
-    const set = { op: 'set', space: 'cache', key: Buffer.from(key), value: Buffer.from(VALUE), ttlMs: 0 } as const
+    const set = {
+      op: 'set',
+      space: 'cache',
+      key: Buffer.from(key),
+      value: Buffer.from(VALUE),
+      ttlMs: 0,
+      keepTtl: false,
+    } as const
     await transactions.run(tenant.caller, [set], { compare: [], isAtomic: true })
     tenant.acknowledgedCount += 1
     return (one.isDone = true)

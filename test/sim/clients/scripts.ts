@@ -62,10 +62,10 @@ async function write({ caller, random }: Tenant, { transactions }: Services, dat
   const pair = ['a:1', 'a:2'].map((name) => {
     const target = { space, key: Buffer.from(name) } as const
     return isSet
-      ? ({ op: 'set', ...target, value: target.key, ttlMs: 0 } as const)
+      ? ({ op: 'set', ...target, value: target.key, ttlMs: 0, keepTtl: false } as const)
       : ({ op: 'delete', ...target } as const)
   })
-  const bump = { op: 'bump', space, key: Buffer.from('n'), value: 1n, min: null } as const
+  const bump = { op: 'bump', space, key: Buffer.from('n'), value: 1n, min: null, ttlMs: null } as const
   const outcome = await transactions.run(caller, [bump, ...pair]).catch(nullIfRefused)
   const [result] = outcome?.results ?? []
   return result?.ok === true ? Number(result.value?.toString()) : null

@@ -52,13 +52,15 @@ export function operate(
 
 /** Executes one branch of a transaction. If an operation is rejected, reverts the whole branch. */
 export function applyTxn(tenant: ModelTenant, step: ModelStep, command: TxnCommand): CommandResult {
-  const succeeded = command.compare.every((compare) => holds(tenant, step, compare))
+  const succeeded = compareAll(tenant, step, command.compare)
+  if (typeof succeeded !== 'boolean') return succeeded
   return operateTogether(tenant, step, command.compare, succeeded ? command.then : command.else, succeeded)
 }
 
 export function applyGuarded(tenant: ModelTenant, step: ModelStep, command: GuardedCommand): CommandResult {
   const { commands, compare, isAtomic } = command
-  const succeeded = compare.every((one) => holds(tenant, step, one))
+  const succeeded = compareAll(tenant, step, compare)
+  if (typeof succeeded !== 'boolean') return succeeded
   if (!succeeded) return { ok: true, revision: step.index, succeeded, results: [] }
   const together = (): CommandResult => operateTogether(tenant, step, compare, commands, succeeded)
   const receiptCount = commands.filter(({ type }) => type === 'kv.receipt').length
@@ -102,13 +104,26 @@ export function deleteRange(
   return { ok: true, revision: step.index, removedCount: keys.length, done: keys.length < command.countMax }
 }
 
-function holds(tenant: ModelTenant, step: ModelStep, compare: Compare): boolean {
+function compareAll(tenant: ModelTenant, step: ModelStep, compares: readonly Compare[]): boolean | CommandResult {
+  const answers = compares.map((compare) => holds(tenant, step, compare))
+  return answers.find((answer) => typeof answer !== 'boolean') ?? !answers.includes(false)
+}
+
+function holds(tenant: ModelTenant, step: ModelStep, compare: Compare): boolean | CommandResult {
   const record = live(tenant, step, compare.space, textOf(compare.key))
   switch (compare.type) {
     case 'value':
       return record?.value === textOf(compare.value)
     case 'revision':
       return record?.revision === compare.revision
+    case 'less':
+    case 'greater': {
+      const number = sumOf(record, { delta: 0n, min: null })
+      if (typeof number !== 'string') return number
+      const isTrue = compare.type === 'less' ? BigInt(number) < compare.bound : BigInt(number) > compare.bound
+      step.situations.push(`${compare.type} is ${isTrue}`)
+      return isTrue
+    }
     default:
       return (record !== undefined) === (compare.type === 'exists')
   }
@@ -182,20 +197,25 @@ function attempt(tenant: ModelTenant, step: ModelStep, command: KvCommand): Comm
     return { ok: true, revision: step.index, ...more }
   }
   const evictable = space === 'cache' && 'evict' in command && command.evict
+  const replace = (value: Uint8Array, ttlMs: number): CommandResult => {
+    if (!('keepsTtl' in command) || record === undefined) return put(textOf(value), expiryOf(step, ttlMs), evictable)
+    if (record.expiresAtMs !== 0) step.situations.push('TTL kept')
+    return put(textOf(value), record.expiresAtMs, evictable)
+  }
   switch (command.type) {
     case 'kv.set':
-      return put(textOf(command.value), expiryOf(step, command.ttlMs), evictable)
+      return replace(command.value, command.ttlMs)
     case 'kv.setnx':
       if (record !== undefined) return rejection('KEY_EXISTS')
       return put(textOf(command.value), expiryOf(step, command.ttlMs), evictable)
     case 'kv.cas':
       if (record === undefined) return rejection('CAS_KEY_MISSING')
       if (record.value !== textOf(command.oldValue)) return rejection('CAS_MISMATCH')
-      return put(textOf(command.newValue), expiryOf(step, command.ttlMs), evictable)
+      return replace(command.newValue, command.ttlMs)
     case 'kv.cas-revision': {
       const current = record?.revision ?? 0
       if (current !== command.revision) return rejection('REVISION_MISMATCH', { current })
-      return put(textOf(command.newValue), expiryOf(step, command.ttlMs), evictable)
+      return replace(command.newValue, command.ttlMs)
     }
     case 'kv.expire':
       if (record === undefined) return rejection('KEY_NOT_FOUND')
@@ -292,7 +312,7 @@ function copy(
 
 function sumOf(
   record: ModelRecord | undefined,
-  { delta, isStrict, min }: Omit<BumpCommand, 'type'>,
+  { delta, isStrict, min }: Pick<BumpCommand, 'delta' | 'isStrict' | 'min'>,
 ): string | CommandResult {
   const text = record?.value ?? '0'
   if (!/^[+-]?\d{1,19}$/.test(text)) return rejection('NOT_AN_INTEGER')

@@ -75,6 +75,17 @@ const operation: fc.Arbitrary<OperationCommand> = fc.oneof(
   { weight: 2, arbitrary: fc.record({ type: fc.constant('kv.expire' as const), ...target, ttlMs }) },
   { weight: 2, arbitrary: publish },
   {
+    weight: 2,
+    arbitrary: fc.record({
+      type: fc.constant('kv.set' as const),
+      ...target,
+      value,
+      ttlMs,
+      evict,
+      keepsTtl: fc.constant(true as const),
+    }),
+  },
+  {
     weight: 4,
     arbitrary: fc.record({
       type: fc.constant('kv.update' as const),
@@ -103,6 +114,7 @@ const compare = fc.oneof(
   fc.record({ type: fc.constant('value' as const), space, key, value }),
   fc.record({ type: fc.constantFrom('exists' as const, 'missing' as const), space, key }),
   fc.record({ type: fc.constant('revision' as const), space, key, revision: fc.nat({ max: 100 }) }),
+  fc.record({ type: fc.constantFrom('less' as const, 'greater' as const), space, key, bound: fc.bigInt(-9n, 9n) }),
 )
 const operations = fc.array(operation, { maxLength: 4 })
 const memberId = fc.constantFrom('n1', 'n2', 'n3')

@@ -88,6 +88,7 @@ class RandomCommands {
     const target = this.#target()
     const write = { ...target, ttlMs: this.#pick([0, 0, 0, 20, 200]), evict: this.#random.int(4) > 0 }
     const [value, newValue] = [this.#pick(VALUES), this.#pick(VALUES)]
+    const kept = this.#random.int(3) === 0 && ({ keepsTtl: true } as const)
     switch (this.#random.int(18)) {
       case 12:
       case 13:
@@ -105,9 +106,9 @@ class RandomCommands {
       case 0:
         return { type: 'kv.setnx', ...write, value }
       case 1:
-        return { type: 'kv.cas', ...write, oldValue: value, newValue }
+        return { type: 'kv.cas', ...write, ...kept, oldValue: value, newValue }
       case 2:
-        return { type: 'kv.cas-revision', ...write, revision: 0, newValue }
+        return { type: 'kv.cas-revision', ...write, ...kept, revision: 0, newValue }
       case 3:
       case 4:
         return { type: 'kv.bump', ...write, delta: 7n, min: null }
@@ -118,7 +119,7 @@ class RandomCommands {
       case 7:
         return { type: 'kv.delete', ...target }
       default:
-        return { type: 'kv.set', ...write, value }
+        return { type: 'kv.set', ...write, ...kept, value }
     }
   }
 
@@ -146,6 +147,8 @@ class RandomCommands {
 
   #compare(): Compare {
     const { key, space } = this.#target()
+    if (this.#random.int(3) === 0)
+      return { type: this.#pick(['less', 'greater']), space, key, bound: this.#pick([-1n, 0n, 7n, 8n]) }
     return this.#random.int(2) === 0
       ? { type: this.#pick(['exists', 'missing']), space, key }
       : { type: 'value', space, key, value: this.#pick(VALUES) }

@@ -52,8 +52,8 @@ const WRITES: Readonly<Record<string, (node: ServiceNode, caller: Caller) => Pro
   setnx: ({ services }, caller) => services.cache.setnx(caller, { key: KEY, value: VALUE }),
   cas: ({ services }, caller) =>
     services.values.cas(caller, { key: KEY, oldValue: null, revision: 0, newValue: VALUE }),
-  decrement: ({ services }, caller) => services.values.bump(caller, { key: KEY, value: -1n, min: null }),
-  bump: ({ services }, caller) => services.values.bump(caller, { key: KEY, value: 1n, min: 0n }),
+  decrement: ({ services }, caller) => services.values.bump(caller, { key: KEY, value: -1n, min: null, ttlMs: null }),
+  bump: ({ services }, caller) => services.values.bump(caller, { key: KEY, value: 1n, min: 0n, ttlMs: null }),
   expire: ({ services }, caller) => services.values.expire(caller, { key: KEY, ttlMs: 1 }),
   delete: ({ services }, caller) => services.values.delete(caller, { key: KEY }),
   'delete/range': ({ services }, caller) => services.values.deleteRange(caller, KEY),

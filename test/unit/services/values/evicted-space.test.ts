@@ -26,7 +26,7 @@ test.each<[string, (services: Services) => Promise<unknown>]>([
     ({ transactions }) =>
       transactions.txn(ROOT_CALLER, {
         compare: [],
-        then: [{ op: 'set', space: 'cache', key, value, ttlMs: null }],
+        then: [{ op: 'set', space: 'cache', key, value, ttlMs: null, keepTtl: false }],
         else: [],
       }),
   ],

@@ -14,7 +14,7 @@ test('values, deletions and reads still work while the cache is full', async () 
   await cache.set(ROOT_CALLER, { key, value })
   await expect(cache.set(ROOT_CALLER, { key: Buffer.from('new'), value })).rejects.toMatchObject({ code: 'CACHE_FULL' })
 
-  const set = { op: 'set', key: Buffer.from('n'), value: Buffer.from('1'), ttlMs: null } as const
+  const set = { op: 'set', key: Buffer.from('n'), value: Buffer.from('1'), ttlMs: null, keepTtl: false } as const
   const txn = {
     compare: [{ op: 'missing', space: 'cache', key: set.key }],
     then: [{ ...set, space: 'value' }],
@@ -40,7 +40,7 @@ test('a retry gets the complete result, although the cache was full at first', a
   const idempotency = { key: Buffer.alloc(16), fingerprint: Buffer.alloc(16) }
   idempotency.key.writeUIntBE(clock.nowMs(), 0, 6)
   const caller = { ...ROOT_CALLER, idempotency }
-  const set = { op: 'set', space: 'cache', value: Buffer.from('1'), ttlMs: null } as const
+  const set = { op: 'set', space: 'cache', value: Buffer.from('1'), ttlMs: null, keepTtl: false } as const
   const operations = [
     { ...set, key: Buffer.from('new') },
     { op: 'delete', space: 'cache', key },

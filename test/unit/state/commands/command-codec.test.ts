@@ -48,6 +48,7 @@ const evictable = <Fields extends object>(fields: { [Name in keyof Fields]: fc.A
   )
 
 const none = fc.constantFrom({ type: 'none' } as const, { type: 'delete' } as const)
+const keepsTtl = fc.constant(true)
 const condition = fc.oneof(
   fc.constantFrom('exists', 'missing', 'permanent', 'temporary', 'later', 'earlier').map((name) => ({ type: name })),
   fc.record({ type: fc.constant('equal'), value: bytes }),
@@ -79,6 +80,9 @@ const operation: fc.Arbitrary<OperationCommand> = fc.oneof(
   evictable({ type: type('kv.setnx'), value: bytes, ttlMs: uint48 }),
   evictable({ type: type('kv.cas'), oldValue: bytes, newValue: bytes, ttlMs: uint48 }),
   evictable({ type: type('kv.cas-revision'), revision: uint48, newValue: bytes, ttlMs: uint48 }),
+  evictable({ type: type('kv.set'), value: bytes, ttlMs: uint48, isStrict: fc.constant(true), keepsTtl }),
+  evictable({ type: type('kv.cas'), oldValue: bytes, newValue: bytes, ttlMs: uint48, keepsTtl }),
+  evictable({ type: type('kv.cas-revision'), revision: uint48, newValue: bytes, ttlMs: uint48, keepsTtl }),
   evictable({ type: type('kv.decrement'), ttlMs: uint48, delta: int64 }),
   evictable({ type: type('kv.bump'), ttlMs: uint48, delta: int64, min: fc.option(int64, { nil: null }) }),
   evictable({
@@ -109,6 +113,7 @@ const compare: fc.Arbitrary<Compare> = fc.oneof(
   fc.record({ type: fc.constant('value' as const), ...compareTarget, value: bytes }),
   fc.record({ type: fc.constantFrom('exists' as const, 'missing' as const), ...compareTarget }),
   fc.record({ type: fc.constant('revision' as const), ...compareTarget, revision: uint48 }),
+  fc.record({ type: fc.constantFrom('less' as const, 'greater' as const), ...compareTarget, bound: int64 }),
 )
 
 /** Operations with the tenant and the time of the containing command. */
@@ -429,6 +434,15 @@ describe('the command codec', () => {
     expect(encoded[0]).toBe(12)
     encoded[0] = 2
     expect(decodeCommand(encoded)).toEqual(batch([copy('k', 'l')]))
+  })
+
+  test('keeping a TTL and comparing numbers need version 13, and the same commands without them do not', () => {
+    const kept = { ...set('k', 'v'), keepsTtl: true } as const
+    const less = { type: 'less', space: 'value', key: Buffer.from('k'), bound: 1n } as const
+    const exists = { type: 'exists', space: 'value', key: Buffer.from('k') } as const
+    const newer = [kept, batch([del('k'), kept]), txn([], { else: [kept] }), asAlias('', txn([exists, less], {}))]
+    expect(newer.map((one) => encodeCommand(one)[0])).toEqual([13, 13, 13, 13])
+    expect(encodeCommand(txn([exists], { then: [set('k', 'v')] }))[0]).toBe(12)
   })
 
   test('an unknown version, type or flag is invalid', () => {

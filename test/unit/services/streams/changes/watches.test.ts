@@ -25,7 +25,14 @@ test('watchers that receive the same changes share one frame', async () => {
   }
   const watchers = [await watch('a'), await watch('a'), await watch('a', 'x'), await watch('a1')]
   const set = (key: string) =>
-    ({ op: 'set', space: 'value', key: Buffer.from(key), value: Buffer.from('v'), ttlMs: null }) as const
+    ({
+      op: 'set',
+      space: 'value',
+      key: Buffer.from(key),
+      value: Buffer.from('v'),
+      ttlMs: null,
+      keepTtl: false,
+    }) as const
   await services.transactions.batch(ROOT_CALLER, [set('a1'), set('a2')])
   const [first, second, third, other] = watchers.flat()
   expect(first?.json.toString()).toContain('"a2"')
@@ -82,7 +89,7 @@ test('the amount of data that the watchers of a tenant have not received yet is 
   }
   for (const { onSent } of sent.splice(0)) onSent()
   const set = (key: string, value: Buffer) =>
-    ({ op: 'set', space: 'value', key: Buffer.from(key), value, ttlMs: null }) as const
+    ({ op: 'set', space: 'value', key: Buffer.from(key), value, ttlMs: null, keepTtl: false }) as const
   const own = Array.from({ length: watcherCount }, (_, at) => set(`own${at}.`, Buffer.from('x')))
   // As JSON, this value is six times as large.
   await services.transactions.batch(ROOT_CALLER, [set('big', Buffer.alloc(1024 * 1024, 1)), ...own])
