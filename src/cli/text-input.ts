@@ -8,7 +8,7 @@ import { peek } from '../base/peek.ts'
 const GZIP_START = '\x1f\x8b'
 const ZSTD_START = '\x28\xb5\x2f'
 const START_BYTES = 3
-const NEWLINE = 0x0a
+const LINE_BREAK = /\r\n?|\n/g
 
 /** How the files begin that people pass by mistake. Completes "the file is …". */
 const OTHER_FORMATS: readonly (readonly [start: RegExp, problem: string])[] = [
@@ -30,18 +30,29 @@ export async function* textOf(file: AsyncIterable<Buffer>): AsyncGenerator<strin
   if (start.startsWith(GZIP_START)) yield* textOf(pipeline(all, createGunzip(), () => {}))
   else if (start.startsWith(ZSTD_START))
     yield* textOf(unzstd(all, (reason) => new Error(`the file cannot be unpacked: ${reason}`)))
-  else yield* decoded(all, decoderFor(bytes, { fatal: true }))
+  else yield* decoded(all, () => decoderFor(bytes, { fatal: true }))
 }
 
-/** Decodes one line at a time, so that an error can name it. */
-async function* decoded(chunks: AsyncIterable<Buffer>, decoder: TextDecoder): AsyncGenerator<string, void> {
-  // In little-endian UTF-16, a zero follows the byte of a line break.
-  const breakBytes = decoder.encoding === 'utf-16le' ? 2 : 1
+/** An error names its line. To find that, a second decoder stays one chunk behind, and then reads that chunk byte by byte. */
+async function* decoded(chunks: AsyncIterable<Buffer>, createDecoder: () => TextDecoder): AsyncGenerator<string, void> {
+  const [decoder, behind] = [createDecoder(), createDecoder()]
   let line = 1
+  let isAfterReturn = false
+  const countLines = (bytes: Uint8Array): void => {
+    const text = behind.decode(bytes, { stream: true })
+    if (text === '') return
+    line += (text.match(LINE_BREAK)?.length ?? 0) - Number(isAfterReturn && text.startsWith('\n'))
+    isAfterReturn = text.endsWith('\r')
+  }
   const decode = (bytes?: Buffer): string => {
     try {
       return decoder.decode(bytes, { stream: bytes !== undefined })
     } catch (cause) {
+      try {
+        for (const byte of bytes ?? []) countLines(Uint8Array.of(byte))
+      } catch {
+        // It has reached the same error.
+      }
       throw new Error(
         `line ${line} is not ${decoder.encoding.toUpperCase()}. Save the file as UTF-8 ("CSV UTF-8" in Excel), and write binary values as base64, with "encoding":"base64"`,
         { cause },
@@ -49,15 +60,8 @@ async function* decoded(chunks: AsyncIterable<Buffer>, decoder: TextDecoder): As
     }
   }
   for await (const chunk of chunks) {
-    let text = ''
-    for (let start = 0, end = 0; start < chunk.length; start = end) {
-      const found = chunk.indexOf(NEWLINE, start)
-      end = found === -1 ? chunk.length : found + breakBytes
-      const piece = decode(chunk.subarray(start, end))
-      if (piece.includes('\n')) line += 1
-      text += piece
-    }
-    yield text
+    yield decode(chunk)
+    countLines(chunk)
   }
   yield decode()
 }

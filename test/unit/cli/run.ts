@@ -13,6 +13,9 @@ export const TIME = 'time=2023-11-14T22:13:20.000Z'
 
 const decoded = (text: string | Uint8Array): string => (typeof text === 'string' ? text : Buffer.from(text).toString())
 
+const firstLineOf = (stdin: unknown): string | undefined =>
+  typeof stdin === 'string' || stdin instanceof Uint8Array ? decoded(stdin).split('\n')[0] : undefined
+
 /** Runs `words` with only these environment variables. */
 export async function run(
   words: readonly string[],
@@ -23,7 +26,7 @@ export async function run(
     readonly isColored?: boolean
     readonly interruption?: AbortSignal
     /** Content of stdin. */
-    readonly stdin?: string | Uint8Array
+    readonly stdin?: string | Uint8Array | AsyncIterable<string>
     /** Stdin and stdout are a terminal. */
     readonly isTerminal?: boolean
     /** Stdout is a terminal with this width. */
@@ -50,10 +53,12 @@ export async function run(
     input: {
       isTerminal: options.isTerminal ?? false,
       chunks: async function* () {
-        yield Buffer.from(options.stdin ?? '')
+        const { stdin = '' } = options
+        for await (const chunk of typeof stdin === 'string' || stdin instanceof Uint8Array ? [stdin] : stdin)
+          yield Buffer.from(chunk)
       },
-      readLine: async () => options.stdin?.toString().split('\n')[0],
-      readHiddenLine: async () => options.stdin?.toString().split('\n')[0],
+      readLine: async () => firstLineOf(options.stdin),
+      readHiddenLine: async () => firstLineOf(options.stdin),
     },
     isColored: options.isColored ?? false,
     environment,

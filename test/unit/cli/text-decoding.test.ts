@@ -32,8 +32,13 @@ test.each([
   [Buffer.from(TEXT, 'utf16le'), 'UTF-16 without a byte order mark'],
   [Buffer.from(TEXT, 'utf16le').swap16(), 'UTF-16 without a byte order mark'],
   [Buffer.from('one\ntwo\nZoë\nfour', 'latin1'), 'line 3 is not UTF-8'],
+  [Buffer.from('one\rtwo\rZoë\rfour', 'latin1'), 'line 3 is not UTF-8'],
+  [Buffer.from('one\r\ntwo\r\nZoë\r\n', 'latin1'), 'line 3 is not UTF-8'],
   [Buffer.from('one\nZoë').subarray(0, -1), 'line 2 is not UTF-8'],
   [Buffer.from('\uFEFF上\n\uDC00', 'utf16le'), 'line 2 is not UTF-16'],
 ])('%j is refused with %j', async (file, reason) => {
   await expect(joined(textOf(Readable.from([file])))).rejects.toThrow(reason)
+  if (!reason.startsWith('line')) return
+  const bytes = Array.from(file, (byte) => Buffer.of(byte))
+  await expect(joined(textOf(Readable.from(bytes)))).rejects.toThrow(reason)
 })
