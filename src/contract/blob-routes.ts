@@ -31,6 +31,11 @@ const HEADERS = [
   optionalField('cache_control', 'text', 'The `Cache-Control` of downloads.'),
   optionalField('content_language', 'text', 'The `Content-Language` of downloads.'),
 ] as const
+const CONTENT_TYPE = optionalField(
+  'content_type',
+  'text',
+  'The media type, which is stored as it is. Default: the `Content-Type` of the upload, or one that fits the key or the content.',
+)
 const TARGET = { ...requiredField('target', 'key', 'The new key.'), needs: ['write'] } as const
 const RECEIVED = object({ receivedBytes: count(16_777_216) })
 
@@ -67,6 +72,7 @@ export const BLOBS = {
     fields: [
       { ...KEY, required: false, meaning: 'The key, 1 byte to 32 KiB. A form can send it as a field instead.' },
       OVERWRITE,
+      CONTENT_TYPE,
       ...HEADERS,
     ],
     header: REVISION_HEADER,
@@ -100,6 +106,7 @@ export const BLOBS = {
       requiredField('offset', 'size', 'Where in the file the body starts.'),
       requiredField('size', 'size', 'The size of the whole file.'),
       OVERWRITE,
+      CONTENT_TYPE,
       ...HEADERS,
     ],
     output: RECEIVED,

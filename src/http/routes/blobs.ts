@@ -170,6 +170,16 @@ function mediaTypeField(fields: Fields, name: string): string | undefined {
   throw invalidField(fields, name, 'must be a media type, such as image/png')
 }
 
+function typeOfUpload({ req }: RequestContext, key: string): string {
+  return typeOfCopy(typeOfBody(req.headers, key), mediaTypeField(queryFields(req), 'content_type'))
+}
+
+/** Those that the form does not have can be in the query. */
+function formFields({ req }: RequestContext, form: ReadonlyMap<string, string>): Fields {
+  const query = queryFields(req)
+  return { ...query, get: (name) => form.get(name) ?? query.get(name), names: () => [...form.keys()] }
+}
+
 /** The headers that an upload asks to keep. */
 function headersOf({ req }: RequestContext, form: ReadonlyMap<string, string> = new Map()): string {
   return headersToKeep((name) => form.get(name) ?? queryText(req, name), req.headers)
@@ -200,7 +210,7 @@ async function append(ctx: RequestContext, { clock, services }: HttpDeps): Promi
   const caller = writerOf(ctx, BLOBS.append)
   const fields = queryFields(req)
   const { key, offset, overwrite, size, upload: id } = parseInput(fields, BLOBS.append)
-  const contentType = typeOfBody(req.headers, String(key))
+  const contentType = typeOfUpload(ctx, String(key))
   requireUpload(caller, { key, contentType, sizeBytes: size })
   const part = {
     upload: id,
@@ -231,7 +241,7 @@ async function receiveBody(ctx: RequestContext, one: FileUpload): Promise<number
       "Could not parse multipart form: request Content-Type isn't multipart/form-data, and there is no key in the query",
     )
   }
-  const target = { ...targetOf(ctx, text), contentType: typeOfBody(req.headers, text), headers: headersOf(ctx) }
+  const target = { ...targetOf(ctx, text), contentType: typeOfUpload(ctx, text), headers: headersOf(ctx) }
   const sizeBytes = Number(req.headers['content-length'] ?? 0)
   requireUpload(callerOf(ctx), { ...target, sizeBytes })
   await one.check(target)
@@ -246,6 +256,8 @@ async function receiveForm(ctx: RequestContext, one: FileUpload): Promise<number
   const keyInQuery = queryText(req, 'key') ?? ''
   let type = ''
   let name = ''
+  const typeIn = (form: ReadonlyMap<string, string>, key: string): string =>
+    mediaTypeField(formFields(ctx, form), 'content_type') ?? typeOf(type, name, key)
   let file: GuardedFile | undefined
   // By the standards, a checksum is that of the whole form. Few clients can compute that, so it can also be that of the file.
   const checksums = checksumsIn(req.headers)
@@ -259,7 +271,7 @@ async function receiveForm(ctx: RequestContext, one: FileUpload): Promise<number
     type = contentType
     name = fileName
     // The key can also follow the file.
-    file = new GuardedFile(ctx, key === '' ? {} : { key: keyBytes(key), contentType: typeOf(type, name, key) })
+    file = new GuardedFile(ctx, key === '' ? {} : { key: keyBytes(key), contentType: typeIn(before, key) })
     await one.receive(ofPart.passed(file.passed(stream, ofFile)))
   })
   const notOfForm = ofForm.wrong()
@@ -268,7 +280,7 @@ async function receiveForm(ctx: RequestContext, one: FileUpload): Promise<number
   const key = fields.get('key') ?? keyInQuery
   const target = {
     ...targetOf(ctx, key, fields),
-    contentType: typeOf(type, name, key),
+    contentType: typeIn(fields, key),
     headers: headersOf(ctx, fields),
   }
   requireUpload(callerOf(ctx), { ...target, sizeBytes: file?.sizeBytes ?? 0 })
@@ -306,7 +318,7 @@ function targetOf(
   const bytes = keyBytes(key)
   requireUpload(callerOf(ctx), { key: bytes })
   const query = queryFields(ctx.req)
-  const fields: Fields = { ...query, get: (name) => form.get(name) ?? query.get(name), names: () => [...form.keys()] }
+  const fields = formFields(ctx, form)
   requireKnownFields(fields, BLOBS.set)
   for (const { name } of BLOBS.set.fields) {
     if (fields.get(name) !== (query.get(name) ?? form.get(name)))

@@ -231,3 +231,16 @@ describe.each(['move', 'copy'] as const)('%s', (operation) => {
     expect([status === 200, text.includes('DISK_LIMIT_EXCEEDED')]).toEqual([!isCopy, isCopy])
   })
 })
+
+test('content_type is stored as it is, by every kind of upload', async () => {
+  const type = 'application/octet-stream'
+  const body = new FormData()
+  body.set('content_type', type)
+  body.set('blob', new Blob(['text']))
+  await fetch(`${url}/db/api/v1/blob/set?key=form.png`, { method: 'POST', body, headers: { authorization: token } })
+  await upload(`plain.png&content_type=${type}`, {})
+  await call(`blob/append?upload=1&key=parts.png&offset=0&size=4&content_type=${type}`, 'text')
+  await call('blob/commit', { upload: '1', key: 'parts.png' })
+  for (const key of ['form.png', 'plain.png', 'parts.png']) expect((await headersOf(key))['content-type']).toBe(type)
+  expect((await call('blob/set?key=a&content_type=png', 'text')).status).toBe(400)
+})
