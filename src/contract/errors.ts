@@ -169,6 +169,11 @@ export const ERRORS = {
     'Send the request again.',
     RETRY,
   ),
+  GENERATION_CHANGED: entry(
+    410,
+    'The tenant was restored, or its cache databases were changed',
+    'What earlier requests have written may be gone. Start again from the beginning.',
+  ),
   PERMISSION_DENIED: entry(
     403,
     'This API key is not allowed to do that',

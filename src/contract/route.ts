@@ -190,6 +190,8 @@ export const REVISION_HEADER = { name: 'X-Insi-Revision', member: 'revision' } a
 
 /** Present if a list of keys has another page. */
 export const NEXT_OFFSET_HEADER = 'X-Insi-Next-Offset'
+/** A request with this header is refused once its tenant has been restored or has other caches. `*` asks for the value to send. */
+export const GENERATION_HEADER = 'X-Insi-Generation'
 /** Present if a ranking has left out rows. Rankings have no pages. */
 export const TRUNCATED_HEADER = 'X-Insi-Truncated'
 

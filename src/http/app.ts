@@ -13,6 +13,7 @@ import { noteForAudit } from './middleware/audit.ts'
 import { authorize } from './middleware/authorize.ts'
 import { readBody } from './middleware/body.ts'
 import { filterAddress } from './middleware/filter-address.ts'
+import { checkGeneration } from './middleware/generation.ts'
 import { checkHost, checkSite, cors } from './middleware/host-and-origin.ts'
 import { keepOrder } from './middleware/keep-order.ts'
 import { observeRequests, traceRequests } from './middleware/observe.ts'
@@ -82,6 +83,7 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
   app.use(admitWork)
   app.use(throttleParsing(deps))
   app.use(authorize(deps))
+  app.use(checkGeneration(deps))
   app.use(noteForAudit(deps))
   app.use(handle)
   return app

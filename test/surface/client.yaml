@@ -257,6 +257,7 @@ insi-client:
       - VALUE_TOO_LARGE
       - WATCH_TOO_OLD
       - WRONG_TYPE
+      - GENERATION_CHANGED
     argument 2: string
     argument 3: as ErrorFacts
     argument 4: unknown
@@ -394,6 +395,7 @@ insi-client:
     - VALUE_TOO_LARGE
     - WATCH_TOO_OLD
     - WRONG_TYPE
+    - GENERATION_CHANGED
   ApiKey:
     string: string
     function:

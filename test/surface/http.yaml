@@ -741,6 +741,7 @@ routes:
     fields:
       key: string
       overwrite: boolean
+      content_type: string
       content_disposition: string
       cache_control: string
       content_language: string
@@ -791,6 +792,7 @@ routes:
       offset: integer
       size: integer
       overwrite: boolean
+      content_type: string
       content_disposition: string
       cache_control: string
       content_language: string
@@ -3651,6 +3653,7 @@ errors:
   INVALID_CHOSEN_KEY: '400'
   CHOSEN_KEY_IN_USE: '409'
   ENTITY_RESTORED: 503, can be retried
+  GENERATION_CHANGED: '410'
   PERMISSION_DENIED: '403'
   FLUSH_PROTECTED: '403'
   DATABASE_NOT_EMPTY: '409'

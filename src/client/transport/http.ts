@@ -67,6 +67,7 @@ export class HttpClient {
   readonly #endpoints: EndpointList
   readonly #transport: Transport
   readonly #serverTime: ServerTime
+  #headers: Readonly<Record<string, string>> = {}
   readonly #queue = new CallQueue({
     enter: (route) => this.#enter(route),
     leave: (route) => this.#leave(route),
@@ -95,6 +96,13 @@ export class HttpClient {
   /** Creates a client with another API key for the same endpoints and connections. Closing one client closes both. */
   withKey(apiKey: string): HttpClient {
     return new HttpClient({ ...this.#options, apiKey, transport: this.#transport }, this.#endpoints)
+  }
+
+  /** @internal Creates a client that adds these headers to each request. It shares the connections, as with `withKey`. */
+  withHeaders(headers: Readonly<Record<string, string>>): HttpClient {
+    const client = new HttpClient({ ...this.#options, transport: this.#transport }, this.#endpoints)
+    client.#headers = { ...this.#headers, ...headers }
+    return client
   }
 
   get apiKey(): ApiKey {
@@ -434,6 +442,7 @@ export class HttpClient {
         method: asked.method,
         url: asked.url,
         headers: {
+          ...this.#headers,
           authorization: authorizationOf(credential.text),
           accept: options.accept ?? 'application/json',
           'content-type': options.contentType ?? 'application/json',

@@ -6,7 +6,13 @@ import { EVENTS } from '../event-routes.ts'
 import { COLLECTIONS, TRAFFIC } from '../insight-routes.ts'
 import { CACHE, VALUES } from '../key-value-routes.ts'
 import { CONSOLE } from '../node-routes.ts'
-import { NEXT_OFFSET_HEADER, REVISION_HEADER, TRUNCATED_HEADER, takesIdempotencyKey } from '../route.ts'
+import {
+  GENERATION_HEADER,
+  NEXT_OFFSET_HEADER,
+  REVISION_HEADER,
+  TRUNCATED_HEADER,
+  takesIdempotencyKey,
+} from '../route.ts'
 import type { Route } from '../route.ts'
 import { TRANSACTIONS } from '../transaction-routes.ts'
 
@@ -21,6 +27,7 @@ export const GENERAL_HEADERS: Meanings = {
   'X-Insi-Applied-Index': 'The last log entry that the node has applied.',
   'X-Insi-Read': 'On reads: `linearizable` or `local`.',
   'X-Insi-Warning': 'Why the result may be a surprise, if there is a reason.',
+  [GENERATION_HEADER]: 'If the request has this header: the generation of the tenant.',
   'Server-Timing': 'With `X-Insi-Explain`: how long each part of the request took.',
   'Cache-Control': '`no-store`, except for files.',
 }
@@ -130,6 +137,7 @@ export const SHARED_PARAMETERS: Readonly<Record<'header' | 'query', Meanings>> =
   header: {
     'X-Request-Id': 'For any operation: its ID in the response and the logs.',
     'X-Insi-Explain': 'For any operation: `1` adds `Server-Timing` to the response.',
+    [GENERATION_HEADER]: 'For any operation: the generation that the tenant must have, or `*` for any.',
     'Upstash-Encoding': 'For Redis commands: `base64` encodes the strings in the replies.',
     'Upstash-Response-Format': 'For Redis commands: `json` or `resp2`.',
     'Content-Digest': 'For uploads: a checksum of the body, such as `sha-256=:BASE64:`.',

@@ -6,6 +6,7 @@ import { ERRORS, insiError } from '../../contract/errors.ts'
 import { redisRepliesBytesMax } from '../../contract/limits.ts'
 import { LONE_SELECT_REPLY, REDIS, UNKNOWN_OUTCOME_REPLY } from '../../contract/redis-routes.ts'
 import type { Route } from '../../contract/route.ts'
+import type { Caller } from '../../services/requests/caller.ts'
 import { sendBytes } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { routeBodyBytesMax } from '../endpoints.ts'
@@ -15,6 +16,7 @@ import type { LongText } from '../long-answers.ts'
 import { admitRest } from '../middleware/admit.ts'
 import { presentedToken } from '../middleware/authenticate.ts'
 import { clientAddressOf } from '../middleware/filter-address.ts'
+import { requireGeneration } from '../middleware/generation.ts'
 import { commandIn, commandNameIn, isSubscription, subscriptionIn } from '../path-commands.ts'
 import { commandsIn, isFromUpstash, repliesIn } from '../redis-json.ts'
 import type { JsonReply, ReplyError } from '../redis-json.ts'
@@ -66,7 +68,8 @@ export function redisHandlers(deps: HttpDeps, trustedProxies: NetworkList): Hand
       if (sizeBytes > repliesBytesMax) throw lost('repliesOverHttp', `larger than ${repliesBytesMax} bytes`)
       hold(bytes.length)
     }
-    await runRedis({ ...clientOf(ctx), commands, isTransaction, ticket, receive })
+    const checkCaller = (caller: Caller): void => requireGeneration(ctx, deps, caller)
+    await runRedis({ ...clientOf(ctx), commands, isTransaction, ticket, receive, checkCaller })
     await admitRest(ctx)
     const raw = await joined(parts.splice(0), sizeBytes)
     const replies = await repliesIn(raw, isBase64, texts, (moreBytes) => {

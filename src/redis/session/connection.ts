@@ -392,7 +392,10 @@ export class RedisConnection {
     if (this.#caller === null) throw new RedisError(NO_AUTH)
     if (this.#token === null) return this.#caller
     const caller = this.#checkLogin()
-    const keep = (checked: Caller): Caller => this.#setCaller(checked)
+    const keep = (checked: Caller): Caller => {
+      this.client.request?.checkCaller?.(checked)
+      return this.#setCaller(checked)
+    }
     return caller instanceof Promise ? caller.then(keep) : keep(caller)
   }
 

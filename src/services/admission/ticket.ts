@@ -33,6 +33,8 @@ export interface Admission {
 /** Redis commands over HTTP. They use the ticket of their request, and their writes still run when its client has left. */
 export interface TicketedRequest extends RedisRequest {
   readonly ticket?: Ticket
+  /** Called whenever the API key is checked again between commands. If it throws, they are refused. */
+  readonly checkCaller?: (caller: Caller) => void
 }
 
 export class Ticket implements Client, QueueSlot {
