@@ -6,11 +6,12 @@ import type { Clock } from '../../base/clock.ts'
 import { asError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { RedisRequest } from '../../contract/redis-routes.ts'
+import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import type { RateClass } from '../../peers/service-messages.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { Caller, QueueSlot } from '../requests/caller.ts'
 import { KEY_DELETED } from '../requests/read-gate.ts'
-import { hasLostAccess } from '../requests/stream-access.ts'
+import { hasLostAccess, refusalOfStream } from '../requests/stream-access.ts'
 import type { Client, Deadlines } from './deadlines.ts'
 import type { HeldBytes } from './memory/byte-budget.ts'
 import { outOfClientMemory } from './memory/client-memory.ts'
@@ -103,7 +104,7 @@ export class Ticket implements Client, QueueSlot {
     return this.#kind !== undefined
   }
 
-  /** Waits in the tenant's queue. Rejects with OVERLOADED if that takes too long, or with AUTHENTICATION_FAILED. */
+  /** Waits in the tenant's queue. Rejects with OVERLOADED if that takes too long, or like requireAccess(). */
   enter(kind: WorkKind, units: number): Promise<void> | undefined {
     this.#kind = kind
     this.enteredCount += 1
@@ -176,9 +177,11 @@ export class Ticket implements Client, QueueSlot {
     this.#isClosed = true
   }
 
-  /** A key can be deleted, and a token can expire, during any wait. */
+  /** A key can be deleted, a token can expire, and a tenant can be restored during any wait. */
   requireAccess(): void {
     const { clock, reader } = this.#admission
-    if (hasLostAccess(reader, clock, this.#caller)) throw insiError('AUTHENTICATION_FAILED', KEY_DELETED)
+    if (!hasLostAccess(reader, clock, this.#caller)) return
+    const isRestored = refusalOfStream(reader, this.#caller) === STREAM_ENDS.restored
+    throw isRestored ? insiError('ENTITY_RESTORED') : insiError('AUTHENTICATION_FAILED', KEY_DELETED)
   }
 }

@@ -112,7 +112,7 @@ export class LargeCommits {
     { name, ...given }: Pick<OpenCommit, 'caller' | 'isWanted' | 'spaces'> & { readonly name: string },
     work: (commit: OpenCommit) => Promise<Result>,
   ): Promise<Result> {
-    const { cacheGroup, clock, random, reader } = this.#deps
+    const { cacheGroup, clock, proposer, random, reader } = this.#deps
     const { caller, spaces } = given
     const { tenantId } = caller
     if (spaces.includes('cache') && !reader.isCacheInMemory)
@@ -123,13 +123,12 @@ export class LargeCommits {
       for (const space of spaces) await this.#sweep(commit, space)
       await delay(clock, Math.max(0, (this.#freedAtMs.get(tenantId) ?? 0) + FREE_MS - clock.monotonicMs()))
       const lock = async (): Promise<void> => {
-        for (const space of spaces)
-          await this.#apply(commit, {
-            type: 'commit.lock',
-            ...this.#target(commit, space),
-            name,
-            isMixed: spaces.length > 1,
-          })
+        const isMixed = spaces.length > 1
+        for (const space of spaces) {
+          const command = { type: 'commit.lock', ...this.#target(commit, space), name, isMixed } as const
+          // Only the caller's key shows whether a tenant that is gone was deleted or restored.
+          appliedOf(await proposer.submitFor(caller, command, commit.isWanted))
+        }
       }
       try {
         await (spaces.includes('cache') ? cacheGroup.withoutHolds(tenantId, lock) : lock())
