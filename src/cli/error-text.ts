@@ -16,8 +16,10 @@ const OTHER_CONFLICTS: ReadonlySet<string> = new Set([
   'MEMBER_LEADS',
   'MEMBER_NOT_READY',
   'ENTITY_AMBIGUOUS',
+  'ENTITY_EXISTS',
   'ENTITY_NOT_DECLARED',
   'CHOSEN_KEY_IN_USE',
+  'RESTORE_FAILED',
   'RESTORE_UNDER_WAY',
   'WRONG_TYPE',
 ])
@@ -48,10 +50,13 @@ export function errorText(error: unknown): string {
     case 'API_KEY_NOT_FOUND':
       return 'api key not found'
   }
-  if (OTHER_CONFLICTS.has(error.code)) return `${error.code} - ${error.message.replace('set the ID to', 'add --id')}`
-  if (status === 409 || status === 412 || BLOB_CONFLICTS.has(error.code)) return CONFLICT_TEXT
   // The server names the field of the request, but the user can only set the flag.
-  const message = error.message.replace('Set key_encoding', 'Set --key-encoding')
+  const message = error.message
+    .replace('Set key_encoding', 'Set --key-encoding')
+    .replace('set the ID to', 'add --id')
+    .replaceAll(/set `(as|into)` to/g, 'add --$1')
+  if (OTHER_CONFLICTS.has(error.code)) return `${error.code} - ${message}`
+  if (status === 409 || status === 412 || BLOB_CONFLICTS.has(error.code)) return CONFLICT_TEXT
   if (isApiAnswer === true) return `server error (status ${status}): ${error.code} - ${message}`
   return foreignText(error, status)
 }

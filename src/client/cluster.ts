@@ -61,9 +61,9 @@ export class Cluster extends Resource {
   }
 
   /**
-   * Restores one tenant from a cluster backup. By default, it replaces the existing tenant with the same key. With `as`, it becomes a new
-   * tenant with this name. With `into`, it replaces the tenant with this key UUID.
-   * BACKUP_UNUSABLE, ENTITY_NOT_FOUND, ENTITY_AMBIGUOUS, RESTORE_UNDER_WAY.
+   * Restores one tenant from a cluster backup. By default, it replaces the data of the tenant that was backed up. With `as`, it becomes a
+   * new tenant with this unused name. With `into`, it replaces the data of the tenant with this name or key UUID.
+   * BACKUP_UNUSABLE, ENTITY_NOT_FOUND, ENTITY_AMBIGUOUS, ENTITY_EXISTS, RESTORE_UNDER_WAY.
    */
   async restoreEntity(
     entity: string,

@@ -148,7 +148,7 @@ export const ERRORS = {
   ),
   ENTITY_NOT_FOUND: entry(
     404,
-    'api key not found for key uuid',
+    'The tenant does not exist, or was just replaced by a restore',
     'List the tenants with `insic --root tenant list --no-keys`.',
   ),
   ENTITY_AMBIGUOUS: entry(
@@ -156,6 +156,7 @@ export const ERRORS = {
     'Several entities have this name. Nothing was changed',
     'Specify its key UUID. See `insic --root -o json tenant list --no-keys`.',
   ),
+  ENTITY_EXISTS: entry(409, 'Another tenant has this name. Nothing was changed', 'Choose another name.'),
   ENTITY_NOT_DECLARED: entry(
     409,
     'An entity with this name was created in another way. Nothing was changed',
@@ -270,7 +271,7 @@ export const ERRORS = {
   UPLOAD_EXPIRED: blaming(
     'client',
     503,
-    'The upload could not be completed in time. Nothing was changed',
+    'The upload was not completed in time, or its tenant was restored meanwhile. Nothing was changed',
     'Send the file again.',
     RETRY,
   ),
@@ -346,8 +347,8 @@ export const ERRORS = {
   ),
   RESTORE_FAILED: entry(
     409,
-    'The first request with this Idempotency-Key did not restore the entity, or the entity has been deleted since',
-    'To restore it again, use a new Idempotency-Key.',
+    'The restore was canceled. If this request was repeated, the first one has failed, or its tenant is gone',
+    'Restore it again, with a new Idempotency-Key if you send one.',
   ),
   NODE_STOPPING: entry(503, 'The node is stopping', 'Nothing was changed. Use another node.', RETRY),
   NODE_QUARANTINED: entry(

@@ -206,7 +206,7 @@ const RESTORED = object({
   lostFiles: count(),
   /** The tenant cannot write until it deletes data or gets higher limits. */
   exceedsLimits: boolean(false),
-  /** Only if the backup is from an unrelated cluster, whose revisions and lock tokens can be higher. */
+  /** If the backup is from an unrelated cluster, whose revisions and lock tokens can be higher, or if another tenant has the name. */
   warning: optional(string('Lock tokens and revisions can be lower than before…')),
 })
 export type RestoredTenant = ValueOf<typeof RESTORED>
@@ -352,7 +352,7 @@ export const TENANT_RESTORE = route('write', ROOT, {
     optionalField(
       'as',
       'name',
-      'Restore it as a new tenant with this name. By default, replace the data of the existing tenant.',
+      'Restore it as a new tenant with this name, which must be unused. By default, replace the data of the existing tenant.',
     ),
     optionalField(
       'into',
@@ -365,6 +365,7 @@ export const TENANT_RESTORE = route('write', ROOT, {
     'BACKUP_UNUSABLE',
     'ENTITY_NOT_FOUND',
     'ENTITY_AMBIGUOUS',
+    'ENTITY_EXISTS',
     'DATABASE_NOT_EMPTY',
     'RESTORE_UNDER_WAY',
     'RESTORE_FAILED',

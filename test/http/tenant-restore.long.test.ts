@@ -229,7 +229,7 @@ test('another tenant with the same name is never replaced', async () => {
   const answer = await restore('shop', saved)
   expect(answer.json()).toMatchObject({
     error_type: 'ENTITY_NOT_FOUND',
-    message: expect.stringContaining('specify the key UUID'),
+    message: expect.stringContaining("set `into` to 'shop'"),
   })
   expect(await get(successor, 'item:1')).toBe('of the successor')
 })

@@ -30,8 +30,11 @@ test('a tenant is restored from a backup, and from the archived log', async () =
       'the flush is recorded',
       async () => /id=(\d+)/.exec(await root('audit', '--action', 'values.delete'))?.[1],
     )
-    for (const source of [['backup.insi'], [archive, '--before', flushId]]) {
-      const said = await root('entity', 'restore', 'shop', ...source, '--as', 'copy')
+    for (const source of [
+      ['backup.insi', '--as=first'],
+      [archive, '--before', flushId, '--as=second'],
+    ]) {
+      const said = await root('entity', 'restore', 'shop', ...source)
       const copy = await redis(/insi_\S+/.exec(said)?.[0] ?? '')
       expect(await copy.send('MGET', ...Object.keys(VALUES))).toEqual(Object.values(VALUES))
     }

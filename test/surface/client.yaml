@@ -258,6 +258,7 @@ insi-client:
       - WATCH_TOO_OLD
       - WRONG_TYPE
       - GENERATION_CHANGED
+      - ENTITY_EXISTS
     argument 2: string
     argument 3: as ErrorFacts
     argument 4: unknown
@@ -396,6 +397,7 @@ insi-client:
     - WATCH_TOO_OLD
     - WRONG_TYPE
     - GENERATION_CHANGED
+    - ENTITY_EXISTS
   ApiKey:
     string: string
     function:

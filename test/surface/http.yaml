@@ -2133,6 +2133,7 @@ routes:
       - RESTORE_UNDER_WAY
       - RESTORE_FAILED
       - DISK_FULL
+      - ENTITY_EXISTS
   admin.api.rotate:
     path: /db/api/v1/admin/api/rotate
     methods:
@@ -3649,6 +3650,7 @@ errors:
   INVALID_TARGET_KEY: '400'
   ENTITY_NOT_FOUND: '404'
   ENTITY_AMBIGUOUS: '409'
+  ENTITY_EXISTS: '409'
   ENTITY_NOT_DECLARED: '409'
   INVALID_CHOSEN_KEY: '400'
   CHOSEN_KEY_IN_USE: '409'

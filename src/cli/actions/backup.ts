@@ -382,11 +382,11 @@ export async function restoreFrom(context: CommandContext, source: Source): Prom
   return restored.name
 }
 
-/** Asks before a restore in place.  */
+/** Asks before a restore in place. */
 export async function confirmRestore(context: CommandContext, replacement: string): Promise<void> {
   const { flags, input } = context
   if (textFlag(context, 'as') !== undefined || flags.yes === true) return
-  const [tenant, isPiped] = [argument(context, 0), argument(context, 1) === STDIO]
+  const [tenant, isPiped] = [textFlag(context, 'into') ?? argument(context, 0), argument(context, 1) === STDIO]
   if (!input.isTerminal || isPiped) {
     // `kubectl exec -i` hangs if its input is not read.
     if (isPiped && !input.isTerminal)

@@ -147,7 +147,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
       ),
     ],
     flags: [
-      flag('--as <name>', 'Restore it as a new tenant with this name.'),
+      flag('--as <name>', 'Restore it as a new tenant with this name, which must be unused.'),
       flag('--at <time>', 'Restore the end of the archived log (latest), or a time such as 2026-11-23T09:15:00Z.'),
       flag('--before <id>', 'Restore the moment before this record of the audit log, from the archived log.'),
       flag('--into <tenant>', 'Name or key UUID of the tenant to replace, if it differs from the one in the backup.'),

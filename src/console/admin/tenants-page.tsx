@@ -4,7 +4,6 @@ import type { CreatedEntity } from '../../client/tenants.ts'
 import type { EntityInsight } from '../../contract/insight-routes.ts'
 import { sizeText, declaredLimitsText } from '../../client/monitoring.ts'
 import { KEY_ID_CHARS } from '../../contract/limits.ts'
-import { ClientError } from '../../client/errors.ts'
 import { KEYS, LIMIT_ROUTES, limitWarnings } from '../../contract/tenant-routes.ts'
 import type { RestoredTenant } from '../../contract/tenant-routes.ts'
 import { linkTo, open, replace, useView } from '../address.ts'
@@ -239,8 +238,6 @@ function Deletion({ entity: { name, token }, onChange }: TenantProps) {
 
 const PROGRESS_INTERVAL_MS = 1_000
 const CONFIRM = "Everything written since the backup will be lost. To confirm, enter the tenant's name."
-const NOT_IN_BACKUP =
-  'The backup does not contain this tenant, or its API key has been rotated since then. Restore it as a new tenant instead.'
 
 function Restore({ entity: { keyUuid, name }, onChange }: TenantProps) {
   const [backup, setBackup] = useState<File | null>(null)
@@ -249,14 +246,9 @@ function Restore({ entity: { keyUuid, name }, onChange }: TenantProps) {
   const restore = async (field: (name: string) => string): Promise<void> => {
     if (backup === null) return
     if (isInPlace && field('name') !== name) throw new Error("This is not the tenant's name.")
-    try {
-      // Several tenants can have the same name, and the data of one must never replace that of another.
-      const [source, target] = isInPlace ? [keyUuid, {}] : [name, { as: field('name') }]
-      setRestored(await insi.cluster.restoreEntity(source, backup, target))
-    } catch (error) {
-      const isUnknown = isInPlace && error instanceof ClientError && error.code === 'ENTITY_NOT_FOUND'
-      throw isUnknown ? new Error(NOT_IN_BACKUP) : error
-    }
+    // Several tenants can have the same name, and the data of one must never replace that of another.
+    const [source, target] = isInPlace ? [keyUuid, {}] : [name, { as: field('name') }]
+    setRestored(await insi.cluster.restoreEntity(source, backup, target))
   }
   const finish = (): void => {
     setRestored(null)

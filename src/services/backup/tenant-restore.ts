@@ -4,12 +4,13 @@ import { decompressed } from '../../archive/formats/compression.ts'
 import { IncomingBackup } from '../../archive/formats/incoming-backup.ts'
 import { delay } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
+import { durationText } from '../../base/time-text.ts'
 import { decodeContentHead } from '../../contract/backup-stream.ts'
-import type { ContentHead } from '../../contract/backup-stream.ts'
+import type { BackupManifest, ContentHead } from '../../contract/backup-stream.ts'
 import { insiError } from '../../contract/errors.ts'
 import { FRAME_TYPES, snapshotCorrupt } from '../../contract/frames.ts'
 import type { Frame } from '../../contract/frames.ts'
-import { CACHE_LEASE_WAIT_MS, RESTORE_SIGN_INTERVAL_MS } from '../../contract/limits.ts'
+import { CACHE_LEASE_WAIT_MS, RESTORE_SIGN_INTERVAL_MS, RESTORE_SILENCE_MS_MAX } from '../../contract/limits.ts'
 import type { RestoredTenant } from '../../contract/tenant-routes.ts'
 import { KeptPages } from '../../state/collection-records.ts'
 import type { RestoreEnding, RestoredRecord } from '../../state/commands/command-kinds.ts'
@@ -23,7 +24,7 @@ import type { BlobService } from '../files/blobs.ts'
 import { originRecords } from '../monitoring/audit.ts'
 import type { CommonParts } from '../parts.ts'
 import type { AuditDetails, AuditTrail } from '../requests/audit-note.ts'
-import { ROOT_REQUESTER, requiringSame } from '../requests/idempotency.ts'
+import { ROOT_REQUESTER, isRepeated, requiringSame } from '../requests/idempotency.ts'
 import type { Requester } from '../requests/idempotency.ts'
 import { settingsCommandFor } from '../tenants/cache-databases.ts'
 import { ownerOf } from '../tenants/owner.ts'
@@ -38,6 +39,11 @@ const RESTORE_BATCH_BYTES_MAX = 256 * 1024
 
 const TRIES_MAX = 5
 
+/** Number of key UUIDs in a message. */
+const SHOWN_IDS_MAX = 3
+
+const CANCELED = `The restore was canceled, which happens if it makes no progress for ${durationText(RESTORE_SILENCE_MS_MAX)}. Nothing was restored`
+const SAME_NAME = 'Another tenant got the same name at the same moment. They do not share data, so delete one of them.'
 const OTHER_CLUSTER =
   'Lock tokens and revisions can be lower than before, because the backup is from another cluster. Stop the applications that use that cluster, and then reset the tokens and revisions that they have stored.'
 
@@ -53,8 +59,16 @@ export interface RestoreRequest {
   readonly entity: string
   /** The name of a new tenant. Null replaces the live tenant's data. */
   readonly newName: string | null
-  /** The live tenant's key UUID. Null means the tenant with the same key as in the backup. */
+  /** The name or key UUID of the live tenant. Null means the one that was backed up. */
   readonly replacedKeyUuid: string | null
+}
+
+/** A backup whose tenants have been read. `first` are the records that came with the last of them. */
+interface Source {
+  readonly finder: TenantFinder
+  readonly first: readonly BackupRecord[]
+  readonly frames: AsyncGenerator<Frame>
+  readonly manifest: BackupManifest
 }
 
 export class TenantRestoreService {
@@ -66,23 +80,27 @@ export class TenantRestoreService {
 
   /**
    * Reads a whole backup, compressed or not. If it rejects, nothing has changed, unless the error is OUTCOME_UNKNOWN. Rejects with
-   * BACKUP_UNUSABLE, ENTITY_NOT_FOUND, ENTITY_AMBIGUOUS, DATABASE_NOT_EMPTY, RESTORE_UNDER_WAY, RESTORE_FAILED, or any error of a write.
+   * BACKUP_UNUSABLE, ENTITY_NOT_FOUND, ENTITY_AMBIGUOUS, ENTITY_EXISTS, DATABASE_NOT_EMPTY, RESTORE_UNDER_WAY, RESTORE_FAILED, or any
+   * error of a write.
    */
   async restore(
     request: RestoreRequest,
     chunks: AsyncIterable<Buffer>,
     requester: Requester = ROOT_REQUESTER,
   ): Promise<RestoredTenant> {
+    if (request.newName !== null && request.replacedKeyUuid !== null)
+      throw insiError('INVALID_FIELD', 'A restore either creates a tenant or replaces one. Leave out `as` or `into`')
     const bytes = decompressed(chunks)
     try {
       const backup = await IncomingBackup.begin(bytes)
       assertReadable(backup.manifest)
-      const source = new TenantFinder(request.entity)
+      const finder = new TenantFinder(request.entity)
       const frames = backup.frames()
       for await (const { payload, typeCode } of frames) {
         if (typeCode !== FRAME_TYPES.records) continue
-        const first = source.search(recordsInFrame(payload))
-        if (first !== null) return await this.#restoreFrom(backup, frames, source.found(), request, first, requester)
+        const first = finder.search(recordsInFrame(payload))
+        if (first !== null)
+          return await this.#restoreFrom({ finder, first, frames, manifest: backup.manifest }, request, requester)
       }
       throw snapshotCorrupt('it has no data')
     } catch (error) {
@@ -94,18 +112,18 @@ export class TenantRestoreService {
   }
 
   async #restoreFrom(
-    { manifest }: IncomingBackup,
-    frames: AsyncGenerator<Frame>,
-    source: TenantRecord,
+    { finder, first, frames, manifest }: Source,
     request: RestoreRequest,
-    first: readonly BackupRecord[],
     { audit, ...requester }: Requester,
   ): Promise<RestoredTenant> {
     const { tenants, log, reader, replicator } = this.#deps
-    const { newName, replacedKeyUuid } = request
+    const { newName } = request
     await replicator.readBarrier()
-    const replaced = newName === null ? this.#liveTenant(source, replacedKeyUuid) : null
+    const source = finder.found(this.#liveTenants())
+    const findReplaced = () => (newName === null ? this.#replacedBy(source, finder, request.replacedKeyUuid) : null)
+    let replaced = findReplaced()
     const name = newName ?? replaced?.name ?? source.name
+    if (newName !== null && !isRepeated(requester, reader)) this.#requireUnused(newName)
     // A restored or recovered cluster continues above the revisions of the one that it came from.
     const continues =
       manifest.clusterId === replicator.status().clusterId ||
@@ -115,60 +133,102 @@ export class TenantRestoreService {
     const what = Buffer.from(JSON.stringify([request, manifest]))
     const { tenantId, isRestored, token } = await tenants.beginRestore(name, requiringSame(requester, what))
     const copy = new TenantCopy(this.#deps, source.tenantId, isRestored ? null : tenantId)
+    const { limits } = replaced ?? source
     try {
+      // Another restore may have given the live tenant a new ID before this one began.
+      await replicator.readBarrier()
+      replaced = findReplaced()
       if (replaced === null) await copy.takeSettings(source)
       await copy.fill(first, frames)
-      if (replaced !== null && !isRestored) await copy.requireNoneHidden(source, replaced)
-      const { limits } = replaced ?? source
-      await copy.end(
-        replaced === null ? { type: 'create', limits } : { type: 'replace', replacedId: replaced.tenantId },
-        audit,
-        { restored: source.name, key_uuid: source.keyUuid, backup_created_at: manifest.createdAt },
-      )
-      if (!isRestored)
+      if (!isRestored) {
+        if (replaced !== null) await copy.outlastLeases()
+        // The copy can take hours, so nothing that was true before it counts.
+        await replicator.readBarrier()
+        if (replaced === null) this.#requireUnused(name)
+        else copy.requireNoneHidden(source, this.#stillLive(replaced))
+        await copy.end(
+          replaced === null ? { type: 'create', limits } : { type: 'replace', replacedId: replaced.tenantId },
+          audit,
+          { restored: source.name, key_uuid: source.keyUuid, backup_created_at: manifest.createdAt },
+        )
         log.info(
           { entityId: tenantId, replacedId: replaced?.tenantId ?? null, ...copy.counts },
           'entity restored from a backup',
         )
-      const { diskBytes, memoryBytes } = copy.counts
-      const isOver = (usedBytes: number, limit: number | null): boolean => limit !== null && usedBytes > limit
-      return {
-        name,
-        key: replaced === null ? token : null,
-        backupCreatedAt: manifest.createdAt,
-        ...copy.counts,
-        exceedsLimits: isOver(diskBytes, limits.diskBytes) || isOver(memoryBytes, limits.memoryBytes),
-        ...(!continues && { warning: OTHER_CLUSTER }),
       }
     } catch (error) {
       await copy.discard(error)
+      await this.#explainIfGone(error, replaced)
       throw error
+    }
+    // The restore has succeeded, even if this node cannot see its result yet.
+    await replicator.readBarrier().catch(() => {})
+    const now = this.#activeTenant(tenantId) ?? { name, limits }
+    const { diskBytes, memoryBytes } = copy.counts
+    const isOver = (usedBytes: number, limit: number | null): boolean => limit !== null && usedBytes > limit
+    const isShared = replaced === null && reader.tenantsNamed(now.name).some((one) => one.tenantId !== tenantId)
+    const warnings = [...(isShared ? [SAME_NAME] : []), ...(continues ? [] : [OTHER_CLUSTER])]
+    return {
+      name: now.name,
+      key: replaced === null ? token : null,
+      backupCreatedAt: manifest.createdAt,
+      ...copy.counts,
+      exceedsLimits: isOver(diskBytes, now.limits.diskBytes) || isOver(memoryBytes, now.limits.memoryBytes),
+      ...(warnings.length > 0 && { warning: warnings.join(' ') }),
     }
   }
 
-  /** The live tenant that was backed up. Its name is not enough to find it, because several tenants can have the same one. */
-  #liveTenant({ keyUuid, name, scopeUuid }: TenantRecord, wanted: string | null): TenantRecord {
-    const active = this.#deps.reader
-      .listTenants(0, Number.POSITIVE_INFINITY)
-      .filter(({ status }) => status === 'active')
-    // A rotation changes only the key, and an earlier restore only the scope.
-    const others = active.filter((tenant) =>
-      wanted === null ? tenant.scopeUuid === scopeUuid : tenant.name === wanted,
-    )
-    const byKey = active.find((tenant) => tenant.keyUuid === (wanted ?? keyUuid))
-    if (byKey === undefined && others.length > 1) throw insiError('ENTITY_AMBIGUOUS')
-    const live = byKey ?? others[0]
-    if (live !== undefined) return live
-    const similar = active.filter((tenant) => tenant.name === name).map((tenant) => tenant.keyUuid)
-    const advice =
-      similar.length === 0 || wanted !== null
-        ? ''
-        : `, or specify the key UUID of the tenant that now has this name: ${similar.slice(0, 3).join(' or ')}`
-    throw insiError(
-      'ENTITY_NOT_FOUND',
-      `The tenant '${wanted ?? name}' no longer exists in this cluster. Restore it as a new tenant${advice}`,
-    )
+  #liveTenants(): TenantRecord[] {
+    return this.#deps.reader.listTenants(0, Number.POSITIVE_INFINITY).filter(({ status }) => status === 'active')
   }
+
+  #activeTenant(tenantId: TenantId): TenantRecord | undefined {
+    const tenant = this.#deps.reader.tenant(tenantId)
+    return tenant?.status === 'active' ? tenant : undefined
+  }
+
+  /** The live tenant whose data is replaced. `wanted` is its name or key UUID, or null for the one that was backed up. */
+  #replacedBy(source: TenantRecord, finder: TenantFinder, wanted: string | null): TenantRecord {
+    const live = this.#liveTenants()
+    const named = live.filter(({ name }) => name === (wanted ?? source.name))
+    if (wanted !== null) {
+      const byKey = live.find(({ keyUuid }) => keyUuid === wanted)
+      if (byKey === undefined && named.length > 1) throw insiError('ENTITY_AMBIGUOUS')
+      const tenant = byKey ?? named[0]
+      if (tenant !== undefined) return tenant
+      throw insiError('ENTITY_NOT_FOUND', `No tenant in this cluster has the name or key UUID '${wanted}'`)
+    }
+    const tenant = finder.liveFormOf(source, live)
+    if (tenant !== undefined) return tenant
+    const advice = adviceFor(source.name, named)
+    throw insiError('ENTITY_NOT_FOUND', `The tenant '${source.name}' of the backup is not in this cluster. ${advice}`)
+  }
+
+  #requireUnused(name: string): void {
+    const named = this.#deps.reader.tenantsNamed(name)
+    if (named.length > 0) throw insiError('ENTITY_EXISTS', `Nothing was restored. ${adviceFor(name, named)}`)
+  }
+
+  #stillLive({ name, tenantId }: TenantRecord): TenantRecord {
+    const tenant = this.#activeTenant(tenantId)
+    if (tenant !== undefined) return tenant
+    throw insiError('ENTITY_NOT_FOUND', `The tenant '${name}' was deleted during the restore. Nothing was restored`)
+  }
+
+  /** A rejected command only says that one of the two tenants is gone. For a file, that looks like a deleted API key. */
+  async #explainIfGone(error: unknown, replaced: TenantRecord | null): Promise<void> {
+    if (!(error instanceof InsiError) || !['ENTITY_NOT_FOUND', 'AUTHENTICATION_FAILED'].includes(error.code)) return
+    await this.#deps.replicator.readBarrier()
+    if (replaced !== null) this.#stillLive(replaced)
+    throw insiError('RESTORE_FAILED', CANCELED)
+  }
+}
+
+/** `named` are the live tenants that have this name. */
+function adviceFor(name: string, named: readonly TenantRecord[]): string {
+  if (named.length === 0) return 'To create it, set `as` to NAME'
+  const targets = named.length === 1 ? [`'${name}'`] : named.slice(0, SHOWN_IDS_MAX).map(({ keyUuid }) => keyUuid)
+  return `Another tenant has the name '${name}'. To replace its data, set \`into\` to ${targets.join(' or ')}. To keep it, set \`as\` to OTHER-NAME`
 }
 
 /** Copies a tenant's data from a backup to a new one. If there is no new tenant, the data was copied before and is only counted. */
@@ -229,10 +289,8 @@ class TenantCopy {
   }
 
   /** The live tenant keeps its settings, which must show Redis clients the keys that they saw at the time of the backup. */
-  async requireNoneHidden({ cacheBits }: TenantRecord, live: TenantRecord): Promise<void> {
-    const { reader, replicator } = this.#deps
-    await replicator.readBarrier()
-    const hidden = databasesInBits(cacheBits ^ (reader.tenant(live.tenantId) ?? live).cacheBits)
+  requireNoneHidden({ cacheBits }: TenantRecord, live: TenantRecord): void {
+    const hidden = databasesInBits(cacheBits ^ live.cacheBits)
       .map((number) => databaseIn(cacheBits, number))
       .find(({ number, space }) => (this.#usedBits[space] >> number) & 1)
     if (hidden === undefined) return
@@ -243,13 +301,17 @@ class TenantCopy {
     )
   }
 
+  /** Nodes whose leases are older than the restore would go on reading the cache entries that it replaces. */
+  async outlastLeases(): Promise<void> {
+    const { clock, replicator } = this.#deps
+    const leftMs = this.#begunMs + CACHE_LEASE_WAIT_MS - clock.monotonicMs()
+    if (leftMs > 0 && replicator.channel.memberCount > 1) await delay(clock, leftMs)
+  }
+
   /** `details` are for the audit log. */
   async end(ending: RestoreEnding, audit?: AuditTrail, details?: AuditDetails): Promise<void> {
-    const { clock, proposer, replicator } = this.#deps
+    const { clock, proposer } = this.#deps
     if (this.#tenantId === null) return
-    // Nodes whose leases are older than the restore would go on reading the cache entries that it replaces.
-    const leftMs = this.#begunMs + CACHE_LEASE_WAIT_MS - clock.monotonicMs()
-    if (ending.type === 'replace' && leftMs > 0 && replicator.channel.memberCount > 1) await delay(clock, leftMs)
     const command = { type: 'restore.end', timeMs: clock.nowMs(), tenantId: this.#tenantId, ending } as const
     await proposer.apply(audit?.audited(command, details) ?? command)
   }

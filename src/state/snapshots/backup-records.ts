@@ -114,10 +114,23 @@ export class TenantFinder {
     return others.length > 0 ? others : null
   }
 
-  /** Throws ENTITY_NOT_FOUND or ENTITY_AMBIGUOUS. */
-  found(): TenantRecord {
+  /** The one of the `live` tenants that a tenant of the backup has become. Another one can have got its name since then. */
+  liveFormOf(source: TenantRecord, live: readonly TenantRecord[]): TenantRecord | undefined {
+    const isTwin = ({ createdAtMs, name }: TenantRecord): boolean =>
+      createdAtMs === source.createdAtMs && name === source.name
+    // A rotation changes the key, a restore the scope, and a declaration can change the name.
+    const same = live.find(({ keyUuid, scopeUuid }) => keyUuid === source.keyUuid || scopeUuid === source.scopeUuid)
+    const twin = live.find(isTwin)
+    return same ?? (twin && this.#tenants.filter(isTwin).length === 1 ? twin : undefined)
+  }
+
+  /** Also finds a tenant by the key UUID that it has among the `live` ones. Throws ENTITY_NOT_FOUND or ENTITY_AMBIGUOUS. */
+  found(live: readonly TenantRecord[]): TenantRecord {
     const wanted = this.#wanted
-    const [tenant, ...others] = this.#tenants.filter(({ keyUuid, name }) => name === wanted || keyUuid === wanted)
+    const meant = live.filter(({ keyUuid }) => keyUuid === wanted)
+    const [tenant, ...others] = this.#tenants.filter(
+      (one) => one.name === wanted || one.keyUuid === wanted || this.liveFormOf(one, meant) !== undefined,
+    )
     if (tenant !== undefined && others.length === 0) return tenant
     if (tenant !== undefined) {
       const uuids = [tenant, ...others].map(({ keyUuid }) => keyUuid)

@@ -58,8 +58,10 @@ const lastFlush = () =>
     'the flush is recorded',
     async () => /id=(\d+)/.exec(await root('audit', '--action', 'values.delete'))?.[1],
   )
+let copyCount = 0
+const asCopy = (): string => `--as=copy${(copyCount += 1)}`
 const copyAt = async (...point: string[]) =>
-  redis(/insi_\S+/.exec(await root('entity', 'restore', 'shop', place, ...point, '--as', 'copy'))?.[0] ?? '')
+  redis(/insi_\S+/.exec(await root('entity', 'restore', 'shop', place, ...point, asCopy()))?.[0] ?? '')
 
 const planOfFlush = async () => (await planReplay(place, null, { beforeId: Number(flushId) })) as ReplayPlan
 
@@ -274,8 +276,6 @@ if (HAS_ALL_CASES)
     await root('cluster', 'backup', place)
     await redis(shop).send('SET', 'after the backup', 1)
     await archivedUntil(Date.now())
-    expect(await root('entity', 'restore', 'shop', place, '--as', 'copy')).toMatch(
-      /later writes, up to 20.*--at latest/,
-    )
+    expect(await root('entity', 'restore', 'shop', place, asCopy())).toMatch(/later writes, up to 20.*--at latest/)
     expect(await (await copyAt('--at', 'latest')).send('GET', 'after the backup')).toBe('1')
   })

@@ -77,3 +77,20 @@ test('an unknown name and a damaged file are explained, and change nothing', asy
   expect([ran.code, ran.stderr]).toEqual([1, expect.stringContaining('incomplete')])
   expect(await valueOf(token)).toBe('new')
 })
+
+test('if another tenant has the name, the error names the flag that replaces its data', async () => {
+  const first = await node.createKey('blog')
+  await node.call('public', '/db/api/v1/set', { token: first, body: { key: 'k', value: 'first' } })
+  const file = path.join(directory, 'blog')
+  await insic(['cluster', 'backup', file])
+  await insic(['tenant', 'delete', 'blog', '--yes'])
+  const second = await node.createKey('blog')
+  for (const flag of ['--yes', '--as=blog']) {
+    const { code, stderr } = await insic(['tenant', 'restore', 'blog', file, flag])
+    expect([code, stderr]).toEqual([1, expect.stringContaining("add --into 'blog'. To keep it, add --as OTHER-NAME")])
+  }
+  expect(await insic(['tenant', 'restore', 'blog', file, '--into', 'blog', '--yes'])).toMatchObject({ code: 0 })
+  expect(await valueOf(second)).toBe('first')
+  const { stderr } = await insic(['tenant', 'restore', 'blog', file, '--into', 'shop'])
+  expect(stderr).toContain('this would replace the data of shop.')
+})
