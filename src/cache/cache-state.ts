@@ -8,6 +8,7 @@ import type { StateMachine } from '../state/state-machine.ts'
 import type { CacheResidence, StateReader } from '../state/state-reader.ts'
 import { TenantTable } from '../state/tables/tenant-table.ts'
 import type { KeyRecord, TenantRecord } from '../state/tables/tenant-table.ts'
+import { DATA_KEY_OFFSET, tenantIdOfKey } from '../storage/keyspace.ts'
 import { ReplaceableMemoryStore } from '../storage/memory-store.ts'
 import type { StoreSnapshot } from '../storage/ordered-store.ts'
 import { CacheGate } from './cache-gate.ts'
@@ -43,25 +44,36 @@ export async function openCacheState(state: StateMachine, sizeBytesMax: number, 
   return { machine, residence, stores, useOrder, gate, storedCache, sizeBytesMax }
 }
 
+interface MomentSteps<Taken> {
+  /** Resolves when this node has every acknowledged write of the replicated state and of the cache. */
+  readonly barrier: () => Promise<void>
+  /** Resolves when it is worth checking again whether a large commit of a tenant is half applied. */
+  readonly waitFor: (tenantId: TenantId) => Promise<void>
+  /** Takes the snapshots. */
+  readonly take: () => Taken
+  /** Releases them after a failure. */
+  readonly close: (taken: Taken) => Promise<void>
+}
+
 /**
- * A snapshot of the replicated state with the entries of the cache, wherever they are. It leaves out those that a mixed write was changing,
- * because they may not match the values. `barrier` resolves when this node has every acknowledged write of both. `waitFor` resolves when
- * it is worth checking again whether a large commit of a tenant is half applied.
+ * Calls `take` at a moment when no large commit is half applied, of any tenant or of `onlyTenantId`. `held` has the store keys of the cache
+ * entries that a mixed write was changing. They may not match the values.
  */
-export async function openWholeSnapshot(
-  state: Pick<StateMachine, 'loaded' | 'openSnapshot'>,
+export async function atOneMoment<Taken>(
+  state: Pick<StateMachine, 'loaded'>,
   { machine, residence }: Pick<CacheState, 'machine' | 'residence'>,
-  barrier: () => Promise<void>,
-  waitFor: (tenantId: TenantId) => Promise<void>,
-): Promise<StreamedSnapshot> {
+  { barrier, close, take, waitFor }: MomentSteps<Taken>,
+  onlyTenantId?: TenantId,
+): Promise<{ readonly taken: Taken; readonly held: ReadonlySet<string> }> {
   const allLocks = () =>
     [state, ...(residence.isInMemory ? [machine] : [])].flatMap(({ loaded: { tables } }) =>
       tables.locks
         .tenantIds()
+        .filter((tenantId) => tenantId === (onlyTenantId ?? tenantId))
         .map((tenantId) => ({ ...tables.locks.get(tenantId), tenantId, phase: tables.locks.phaseOf(tenantId) })),
     )
-  /** Calls `take` at a moment when no large commit is half applied. */
-  async function betweenCommits<Result>(take: () => Result): Promise<Result> {
+  const all: Taken[] = []
+  async function takeBetweenCommits(): Promise<void> {
     for (;;) {
       const ended = new Set(allLocks().flatMap(({ id, phase }) => (phase === 'free' ? id : [])))
       // The values then have the writes whose holds and locks have ended before.
@@ -73,22 +85,45 @@ export async function openWholeSnapshot(
         if (!isMixed) return phase === 'applying'
         return phase === 'free' ? !ended.has(id) : !hasChangedNothing(id)
       })
-      if (open === undefined) return take()
+      if (open === undefined) return void all.push(take())
       await waitFor(open.tenantId)
     }
   }
-  if (!residence.isInMemory) return betweenCommits(() => state.openSnapshot())
-  const snapshots: StoreSnapshot[] = []
   try {
-    const held = await machine.heldDuring(async () => {
-      await betweenCommits(() => snapshots.push(state.loaded.store.snapshot(), machine.loaded.store.snapshot()))
-      // The holds of all writes in the values have then arrived.
-      await barrier()
-    })
+    const held = residence.isInMemory
+      ? // After the second barrier, the holds of all writes in the values have arrived.
+        await machine.heldDuring(() => takeBetweenCommits().then(barrier))
+      : await takeBetweenCommits().then(() => new Set<string>())
     if (held === null) throw insiError('READ_TIMEOUT', 'this node has just received a new copy of the cache')
-    return await state.openSnapshot(await wholeState(...(snapshots as [StoreSnapshot, StoreSnapshot]), held))
+    return { taken: all[0] as Taken, held }
   } catch (error) {
-    await Promise.all(snapshots.map((one) => one.close()))
+    await Promise.all(all.map(close))
+    throw error
+  }
+}
+
+/** The stored keys of a tenant among those that atOneMoment() has found held. */
+export function heldEntriesOf(held: ReadonlySet<string>, tenantId: TenantId): Buffer[] {
+  const storeKeys = [...held].map((text) => Buffer.from(text, 'latin1'))
+  return storeKeys.filter((key) => tenantIdOfKey(key) === tenantId).map((key) => key.subarray(DATA_KEY_OFFSET))
+}
+
+/** A snapshot of the replicated state with the entries of the cache, wherever they are. It leaves out those that were held. */
+export async function openWholeSnapshot(
+  state: Pick<StateMachine, 'loaded' | 'openSnapshot'>,
+  cache: Pick<CacheState, 'machine' | 'residence'>,
+  barrier: () => Promise<void>,
+  waitFor: (tenantId: TenantId) => Promise<void>,
+): Promise<StreamedSnapshot> {
+  const machines = cache.residence.isInMemory ? [state, cache.machine] : [state]
+  const take = (): StoreSnapshot[] => machines.map(({ loaded }) => loaded.store.snapshot())
+  const close = async (all: StoreSnapshot[]): Promise<void> => void (await Promise.all(all.map((one) => one.close())))
+  const { held, taken } = await atOneMoment(state, cache, { barrier, waitFor, take, close })
+  const [values, entries] = taken as [StoreSnapshot, StoreSnapshot?]
+  try {
+    return await state.openSnapshot(entries ? await wholeState(values, entries, held) : { snapshot: () => values })
+  } catch (error) {
+    await close(taken)
     throw error
   }
 }

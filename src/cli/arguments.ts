@@ -3,6 +3,7 @@ import { parseTypedDurationMs } from '../config/amounts.ts'
 import type { KeyEncoding } from '../contract/encoded-key.ts'
 import { invalidArgument } from './command.ts'
 import type { CommandContext } from './command.ts'
+import { REPEAT_SEPARATOR } from './flags.ts'
 
 /** The value of a text flag, if it is set. */
 export function textFlag({ flags }: CommandContext, name: string): string | undefined {
@@ -29,6 +30,15 @@ export function scopeFlags(context: CommandContext): { db: number | undefined; k
     return { db: integerFlag(context, 'db'), keyEncoding }
   }
   throw invalidArgument('--key-encoding must be escaped or base64')
+}
+
+/** The values of a flag that can be repeated. */
+export const repeatedFlag = (context: CommandContext, name: string): string[] | undefined =>
+  textFlag(context, name)?.split(REPEAT_SEPARATOR)
+
+/** The parts of a flag that can be repeated, or have several values separated by commas. */
+export function listFlag(context: CommandContext, name: string): string[] | undefined {
+  return repeatedFlag(context, name)?.flatMap((text) => text.split(',').map((part) => part.trim()))
 }
 
 /** Converts `30s` or `1h30m` to milliseconds. Rejects numbers without a unit, because they are ambiguous. */

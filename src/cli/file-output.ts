@@ -9,7 +9,7 @@ import { systemRandom } from '../base/random.ts'
 
 /** The umask applies to it. */
 const NEW_FILE_MODE = 0o666
-const OWNER_ONLY = 0o600
+export const OWNER_ONLY = 0o600
 
 /** False for a pipe or a device, which cannot be replaced. */
 export async function isReplaceable(file: string): Promise<boolean> {
@@ -17,13 +17,18 @@ export async function isReplaceable(file: string): Promise<boolean> {
 }
 
 /** Creates or replaces `file`, or the target of a link. If `content` fails, nothing is changed. */
-export async function writeWhole(file: string, content: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
+export async function writeWhole(
+  file: string,
+  content: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+  newMode = NEW_FILE_MODE,
+): Promise<void> {
   const place = await targetOf(file)
   const replaced = await stat(place).catch(missingAsUndefined)
   // Two downloads must never write to the same file.
   const draft = path.join(path.dirname(place), `.insic-${systemRandom.uuid()}.part`)
   try {
-    const handle = await open(draft, 'wx', replaced === undefined ? NEW_FILE_MODE : replaced.mode & OWNER_ONLY)
+    const handle = await open(draft, 'wx', replaced === undefined ? newMode : replaced.mode & OWNER_ONLY)
     if (replaced !== undefined) await copyAccess(handle, replaced)
     await pipeline(content, handle.createWriteStream({ flush: true }), { signal })
     await rename(draft, place)

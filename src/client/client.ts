@@ -7,6 +7,8 @@ import { Blobs } from './blobs.ts'
 import { requireArgument } from './errors.ts'
 import type { ClientError } from './errors.ts'
 import { Events } from './events.ts'
+import { readExport } from './export.ts'
+import type { ExportOptions } from './export.ts'
 import { KeyValueStore } from './key-values.ts'
 import { Keys } from './keys.ts'
 import { LiveCommands } from './live-commands.ts'
@@ -124,6 +126,14 @@ export class InsiClient {
   ): AsyncGenerator<[Rest] extends [never] ? Result : Named, void>
   live(command: RedisCommand, options: LiveOptions = {}): AsyncGenerator<unknown, void> {
     return this.#live.follow(command, options)
+  }
+
+  /**
+   * Yields the bytes of a file for `insic import`, with the values, the cache and the files at one moment. Throws unless it is complete, so
+   * only keep the file after the loop has ended.
+   */
+  async *export(options: ExportOptions = {}): AsyncGenerator<Uint8Array, void> {
+    yield* readExport(this.#http, options)
   }
 
   /**

@@ -20,6 +20,7 @@ export type {
 } from './options.ts'
 export type { Activity, ActivityOptions } from './activity.ts'
 export type { ConnectedClient, HotKey, LongCollection, SlowCommand, SlowGroup } from '../contract/insight-routes.ts'
+export type { ExportOptions } from './export.ts'
 export type { KeysPage } from './key-pages.ts'
 export type { KeyScope, KeyValueStore } from './key-values.ts'
 export type { JsonEntry, JsonStore, JsonView } from './json-store.ts'

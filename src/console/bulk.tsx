@@ -1,12 +1,12 @@
 // Deletes, exports or expires many keys at once. Says first how many there are, and then how far it is.
 import { useRef, useState } from 'preact/hooks'
 import { isTooLargeForProxy } from '../client/errors.ts'
-import type { StoredEntry } from '../client/stored-entry.ts'
+import { sizeText } from '../client/monitoring.ts'
 import { batchInParts } from '../client/transactions.ts'
 import type { Operation } from '../client/transactions.ts'
-import { BATCH_COMMANDS_MAX, TXN_OPERATIONS_MAX } from '../contract/limits.ts'
+import { BATCH_COMMANDS_MAX, STANDARD_DATABASE, TXN_OPERATIONS_MAX } from '../contract/limits.ts'
 import { useView } from './address.ts'
-import { scopeOf, spaceOf, storeOf } from './databases.tsx'
+import { scopeOf, spaceOf } from './databases.tsx'
 import type { Place } from './databases.tsx'
 import { counted, nameText, nounOf, ttlOf } from './format.ts'
 import { filterText, queryOf } from './key-filter.ts'
@@ -121,9 +121,7 @@ interface StoreActionsProps extends BulkProps, Place {
 /** What can be done with many values or cache entries. */
 export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps) {
   const scope = { ...scopeOf({ page, db }), space: spaceOf(page) } as const
-  const exportCommand = scope.space === 'cache' ? 'insic cache export' : 'insic export'
-  const [lines] = useState<string[]>([])
-  const counts = useRef({ deleted: 0, skipped: 0, collections: 0 }).current
+  const counts = useRef({ deleted: 0, skipped: 0 }).current
   const revisions = new Map(
     props.chosen.flatMap(({ entry, path }) => (entry === undefined ? [] : [[path, entry.revision]])),
   )
@@ -179,29 +177,54 @@ export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps
           />
         </>
       ) : null}
-      <BulkAction
-        {...props}
-        label="Export"
-        hint={`The file has only strings. To include hashes, lists, sets, sorted sets and streams, use ${exportCommand}.`}
-        step={async (keys) => {
-          const store = storeOf({ page, db })
-          const found = await Promise.all(
-            keys.map((key) => store.getEntry(key).then((entry) => entry ?? null, unless('WRONG_TYPE'))),
-          )
-          for (const entry of found)
-            if (entry === undefined) counts.collections += 1
-            else if (entry !== null) lines.push(exportLine(entry, scope.db))
-        }}
-        finish={() => {
-          saveFile(`${page}.ndjson`, ...lines.splice(0))
-          if (counts.collections > 0)
-            announce(
-              `The file leaves out ${counted(counts.collections, 'collection')}. To include collections, use ${exportCommand}.`,
-            )
-          counts.collections = 0
-        }}
-      />
+      <ExportAction {...props} page={page} db={db} />
     </>
+  )
+}
+
+/** The file is only saved once the export is complete. */
+function ExportAction({ chosen, db, onDone, page }: BulkProps & Place) {
+  const [sizeBytes, setSizeBytes] = useState(0)
+  const running = useRef<AbortController>(undefined)
+  const run = async (): Promise<void> => {
+    const space = spaceOf(page)
+    const { signal } = (running.current = new AbortController())
+    const chunks = insi.export({
+      spaces: [space],
+      db: scopeOf({ page, db }).db ?? STANDARD_DATABASE[space],
+      keyEncoding: 'escaped',
+      // The server ignores one star at the end of a prefix.
+      prefixes: chosen.flatMap(({ isFolder, path }) => (isFolder ? `${path}*` : [])),
+      keys: chosen.flatMap(({ isFolder, path }) => (isFolder ? [] : path)),
+      signal,
+    })
+    // Browsers can move a blob to the disk.
+    let file = new Blob()
+    for await (const chunk of chunks) {
+      file = new Blob([file, chunk as Uint8Array<ArrayBuffer>])
+      setSizeBytes(file.size)
+    }
+    saveFile(`${page}.ndjson`, file)
+    onDone()
+  }
+  const groupCount = chosen.filter(({ isFolder }) => isFolder).length
+  const parts = [counted(chosen.length - groupCount, 'key'), counted(groupCount, 'group')]
+  return (
+    <FormButton
+      label="Export"
+      class="small secondary outline"
+      action={run}
+      onClose={() => {
+        running.current?.abort()
+        setSizeBytes(0)
+      }}
+      progress={<p role="status">{sizeText(sizeBytes)}</p>}
+    >
+      <p>
+        The file has {parts.filter((text) => !text.startsWith('0 ')).join(' and ')} at one moment, with collections and
+        TTLs. <code>insic import</code> reads it.
+      </p>
+    </FormButton>
   )
 }
 
@@ -212,10 +235,4 @@ async function runAll(operations: readonly Operation[]): Promise<void> {
   const rest = operations.filter((_, at) => results[at]?.ok !== true && results[at]?.errorType !== 'KEY_NOT_FOUND')
   if (rest.length === operations.length) throw new Error(results[0]?.message)
   await runAll(rest)
-}
-
-/** In the format of `insic export`, so that `insic import` can read it. */
-function exportLine({ encoding, expiresAt, key, value }: StoredEntry, db: number | undefined): string {
-  const keyEncoding = key.includes('\\x') ? 'escaped' : undefined
-  return `${JSON.stringify({ key, key_encoding: keyEncoding, db, value, encoding, ...(expiresAt === null ? {} : { expires_at: expiresAt }) })}\n`
 }

@@ -72,7 +72,7 @@ interface Entry extends Part {
 }
 
 export interface StringLine extends Entry {
-  /** Both are present if the string is too long for a write over HTTP or for one line. `size` is that of the whole string, in bytes. */
+  /** Both are present if the string has several lines. `size` is that of the whole string, in bytes. */
   readonly type?: 'string'
   readonly size?: number
   readonly value: string
@@ -92,15 +92,21 @@ export type CollectionLine = Entry & { readonly type: CollectionType } & {
   readonly [_ in ExportSection]?: readonly (readonly ExportWord[])[]
 }
 
+/** The values of the headers that a file was uploaded with. Absent if it has none. */
+export interface FileHeaders {
+  readonly content_disposition?: string | undefined
+  readonly cache_control?: string | undefined
+  readonly content_language?: string | undefined
+  /** An upload only takes this as the header `Expires`. */
+  readonly expires?: string | undefined
+}
+
 /** Each line of a file repeats everything but `content`. An empty file has one line. */
-export interface FileLine extends Part {
+export interface FileLine extends Part, FileHeaders {
   readonly key: string
   readonly type: 'file'
-  /** Absent if the file has none, like the three headers. */
+  /** Absent if the file has none. */
   readonly content_type?: string
-  readonly content_disposition?: string
-  readonly cache_control?: string
-  readonly content_language?: string
   /** Of the whole file, in bytes and in hex. */
   readonly size: number
   readonly sha256: string
@@ -124,7 +130,7 @@ export class ExportProof {
     this.#hash = hash
   }
 
-  /** Takes one or more whole lines, each with its line feed. The caller counts `entries` and `files`. */
+  /** Takes the next text or bytes. Each line ends with a line feed. The caller counts `entries` and `files`. */
   add(lines: string | Uint8Array): void {
     this.#hash.update(lines)
   }

@@ -185,6 +185,15 @@ export const LOAD_STEP_MS = 10_000
 /** The time between removals of expired records. Watchers learn about an expiration within a second, unless thousands expire together. */
 export const EXPIRY_POLL_INTERVAL_MS = 250
 
+/** Exports in progress on a node. */
+export const EXPORTS_MAX = 8
+export const EXPORTS_PER_TENANT_MAX = 2
+/** The prefixes that a request for an export can name, and the keys. */
+export const EXPORT_NAMES_MAX = 10_000
+export const EXPORT_BODY_BYTES_MAX = 1024 * 1024
+/** For the rate limits, an export counts as one request for each page of this size. */
+export const EXPORT_BYTES_PER_REQUEST = ITERATE_PAGE_BYTES_MAX
+
 /** Tenants that the purge driver or an insight page reads at a time. */
 export const TENANTS_PER_PAGE_MAX = 10_000
 

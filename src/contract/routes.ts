@@ -3,6 +3,7 @@
 import { BLOBS } from './blob-routes.ts'
 import { CLUSTER } from './cluster-routes.ts'
 import { EVENTS } from './event-routes.ts'
+import { EXPORT } from './export-route.ts'
 import { INSIGHT, AUDIT, COLLECTIONS, LOADED_ACCOUNTS, MONITOR, TRAFFIC } from './insight-routes.ts'
 import { KEY_SECRET_RENEW, OPERATOR_KEYS, TENANT_KEYS, TENANT_ROTATE } from './key-routes.ts'
 import { CACHE, VALUES } from './key-value-routes.ts'
@@ -35,6 +36,7 @@ export const ROUTES: readonly Route[] = [
   ...Object.values(CACHE),
   ...Object.values(BLOBS),
   ...Object.values(TRANSACTIONS),
+  EXPORT,
   ...Object.values(REDIS),
   REDIS_LIVE,
   ...Object.values(EVENTS),

@@ -1,11 +1,12 @@
 // Runs the commands of an HTTP request in a session, so that they have the permissions, limits and metrics of all others.
-// Also reads long strings and the first fields of hashes for HTTP.
+// Also reads long strings and collections for HTTP.
 import { Collection, decodeState } from '../collections/collection.ts'
 import { readLong } from '../collections/long-string.ts'
 import { OverlayPages } from '../collections/overlay-pages.ts'
 import { insiError } from '../contract/errors.ts'
 import { hasFlag, waitOf } from '../redis/commands/command.ts'
 import { Hash } from '../redis/commands/hash.ts'
+import { readRows } from '../redis/commands/stored-rows.ts'
 import { readGroups } from '../redis/commands/streams/group-summary.ts'
 import { COMMANDS } from '../redis/commands/table.ts'
 import { word } from '../redis/protocol/arguments.ts'
@@ -19,6 +20,7 @@ const pagesOf = (fetch: (key: Buffer) => Buffer | null) => new OverlayPages({ fe
 
 export const HEAD_READERS: HeadReaders = {
   readGroups,
+  readRows,
   openLongString(head, fetch) {
     const state = decodeState(head)
     return (start, end) => readLong(state, pagesOf(fetch), start, end)

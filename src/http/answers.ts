@@ -84,11 +84,11 @@ export function sendError(ctx: RequestContext, status: number, body: string, hea
 const JSON_HEADERS: HeaderList = ['Content-Type', 'application/json']
 const NOSNIFF: HeaderList = ['X-Content-Type-Options', 'nosniff']
 
-/** Headers of an event stream, whose body is sent in pieces. They keep caches and proxies from delaying it. */
-export function streamHeaders(ctx: RequestContext): string[] {
+/** Headers of a stream, whose body is sent in pieces. They keep caches and proxies from delaying it. */
+export function streamHeaders(ctx: RequestContext, contentType = 'text/event-stream'): string[] {
   return [
     'Content-Type',
-    'text/event-stream',
+    contentType,
     'Cache-Control',
     'no-store, no-transform',
     'X-Accel-Buffering',

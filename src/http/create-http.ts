@@ -21,6 +21,7 @@ import { blobHandlers } from './routes/blobs.ts'
 import { clusterHandlers } from './routes/cluster.ts'
 import { consoleHandlers } from './routes/console.ts'
 import { eventHandlers } from './routes/events.ts'
+import { exportHandlers } from './routes/export.ts'
 import { dataHandlers } from './routes/key-values.ts'
 import { liveHandlers } from './routes/live.ts'
 import { nodeHandlers } from './routes/node.ts'
@@ -49,6 +50,7 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     ...dataHandlers(deps),
     ...blobHandlers(deps),
     ...transactionHandlers(deps),
+    ...exportHandlers(deps),
     ...redisHandlers(deps, trustedProxies),
     ...liveHandlers(deps),
     ...activityHandlers(deps, trustedProxies),

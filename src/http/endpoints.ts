@@ -2,8 +2,14 @@
 import { Router } from '@koa/router'
 import { assert, must } from '../base/assert.ts'
 import { insiError } from '../contract/errors.ts'
+import { EXPORT } from '../contract/export-route.ts'
 import { CACHE, VALUES } from '../contract/key-value-routes.ts'
-import { OPERATIONS_BODY_BYTES_MAX, bodyBytesMax, redisBodyBytesMax } from '../contract/limits.ts'
+import {
+  EXPORT_BODY_BYTES_MAX,
+  OPERATIONS_BODY_BYTES_MAX,
+  bodyBytesMax,
+  redisBodyBytesMax,
+} from '../contract/limits.ts'
 import { REDIS } from '../contract/redis-routes.ts'
 import { API_PREFIX } from '../contract/route.ts'
 import type { Route } from '../contract/route.ts'
@@ -74,7 +80,9 @@ function checkComplete(handlers: Handlers): void {
 }
 
 /** In bytes. 0 if the route takes no body. Routes without fields read one too, to refuse what it contains. */
-export function routeBodyBytesMax({ auth, commands, fields, stream, upload }: Route, valueBytesMax: number): number {
+export function routeBodyBytesMax(route: Route, valueBytesMax: number): number {
+  const { auth, commands, fields, stream, upload } = route
+  if (route === EXPORT) return EXPORT_BODY_BYTES_MAX
   if (auth === 'none' || stream === true || upload === true) return 0
   const valueCount = fields.filter(({ type }) => type === 'value' || type === 'json').length
   if (commands !== true && !fields.some(({ type }) => type === 'variants'))

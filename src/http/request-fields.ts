@@ -128,6 +128,13 @@ export function eachValue<Value>({ req }: RequestContext, name: string, parse: (
   return values.map((value) => parse({ ...fields, get: (asked) => (asked === name ? value : fields.get(asked)) }))
 }
 
+/** The values of a field that a query can repeat, and that is one value or a list in a body. Undefined if it is absent. */
+export function valuesOf({ req }: RequestContext, fields: Fields, name: string): readonly unknown[] | undefined {
+  const value = fields.get(name) ?? undefined
+  if (value === undefined) return undefined
+  return fields.source === 'query' ? decoded(queryValues, queryOf(req.url ?? ''), name) : [value].flat()
+}
+
 function decoded<Found>(read: (query: string, name: string) => Found, query: string, name: string): Found {
   try {
     return read(query, name)

@@ -351,6 +351,7 @@ async function drain(services: Services, listeners: readonly (Pick<RedisServer, 
   leaving.beginDrain()
   const work = [
     backups.stop(),
+    services.exports.stop(),
     scrubber.stop(),
     // Without a leader, their proposals cannot succeed. The next start or the leader does the rest.
     leaving.within(PHASE_MS_MIN, Promise.all([subscriptions.stop(), upkeep.stop()])),

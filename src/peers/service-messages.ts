@@ -180,6 +180,8 @@ export const SERVICE_REQUESTS = {
   compaction: struct({ memberId: string, runId: uint, isFirst: boolean, ignoresArchive: boolean }),
   /** Asks a member how far the log is archived. */
   archived: struct({}),
+  /** Asks the leader to pause a tenant's large commits and mixed writes. It answers when the pause begins. */
+  'export-waits': struct({ tenantId: uint, durationMs: uint }),
 }
 
 /** The response to each type of request, in the same order. */
@@ -280,6 +282,7 @@ export const SERVICE_RESPONSES = {
   compaction: struct({ state: choice(['working', 'done', 'failed', 'full']), text: string, left: list(string) }),
   /** Null if it knows of no archive. */
   archived: struct({ index: nullable(uint) }),
+  'export-waits': struct({}),
 }
 
 /** What has a rate limit: a tenant, or one of its API keys. The limit of a key applies to all of its requests together. */

@@ -44,6 +44,7 @@ import type {
   StoredRecord,
 } from './record-lists.ts'
 import { readAround } from './record-ranges.ts'
+import { PinnedKeys } from './snapshots/pinned-keys.ts'
 import { pieceStoreKeysOf, readPieces } from './string-pieces.ts'
 import type { AuditRecord } from './tables/audit-table.ts'
 import { NO_KEYS, combined } from './tables/key-counts.ts'
@@ -143,6 +144,13 @@ export class StateReader {
       around: (owner: TenantId, key: Uint8Array) => readAround(frozen, space, owner, key),
       close: () => snapshot.close(),
     })
+  }
+
+  /** Like freeze(), but for reading all of it. The keys of the values also have the blobs. Must be closed. */
+  pin(space: Space, tenantId: TenantId): PinnedKeys {
+    const source = this.#readerOf(space)
+    const { store } = source.#current()
+    return new PinnedKeys(store, tenantId, (error) => source.#current().store === store && source.#onFailure(error))
   }
 
   /** How far the large commits in a space are. */

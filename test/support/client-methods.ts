@@ -66,6 +66,15 @@ export const METHODS: Readonly<Record<string, Method>> = {
   'InsiClient.lock': [async ({ insi, key, options }) => (await insi.lock(`${key}.lock`, options)).token > 0, true],
   'InsiClient.redis': [({ insi, key, options }) => insi.redis(['GET', key], options), '1'],
   'InsiClient.live': [({ insi, key, options }) => first(insi.live(['GET', key], options)), '1'],
+  'InsiClient.export': [
+    async ({ insi, key, options }) => {
+      let text = ''
+      for await (const chunk of insi.export({ keys: [key], ...(options as object) }))
+        text += new TextDecoder().decode(chunk)
+      return text.includes('"entries":2,"files":1')
+    },
+    true,
+  ],
   'InsiClient.refreshToken': [async ({ insi, options }) => (await insi.refreshToken(options), 'done'), 'done'],
   'InsiClient.withKey': [({ apiKey, key, root }) => root.withKey(apiKey).values.get(key), '1'],
   'InsiClient.close': [

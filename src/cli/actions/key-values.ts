@@ -79,7 +79,7 @@ const SPECIAL_COMMANDS: Readonly<Record<string, StoreCommand>> = {
   },
   groups: printGroups,
   watch: (context, store) => watchKeys(context, store, printChanges),
-  export: async (context, store) => (await import('../transfer/export.ts')).exportEntries(context, store),
+  export: async (context) => (await import('../transfer/export.ts')).exportEntries(context),
   import: async (context) => (await import('../transfer/import.ts')).importEntries(context),
 }
 

@@ -27,6 +27,7 @@ const CACHE_DB = flag('--db <n>', 'The database. Default: 1. Redis clients only 
   type: 'integer',
 })
 const KEY_ENCODING = flag('--key-encoding <name>', 'For keys that are not text: escaped, as in a\\xff, or base64.')
+const EXPORTED_PREFIX = flag('--prefix <text>', 'Only keys with this prefix.')
 /** Nearly all commands have both. */
 const SCOPE = [DB, KEY_ENCODING]
 
@@ -206,21 +207,22 @@ const VALUES = {
     },
   },
   export: {
-    summary: 'Write all keys, values and expirations to a file.',
+    summary: 'Save the tenant as it is at one moment: its values, cache and files.',
     details:
-      'Each line is a JSON object with key, value and, if needed, encoding, expires_at, db and key_encoding. A hash, list, set, sorted set or stream has type and members instead of value, and can take several lines. If a key changes during the export, the file may contain its old or its new state, or for a large collection a mix of both.',
-    args: [parameter('[file]', 'The file to create. Writes to stdout if omitted or -.', { content: 'path' })],
-    flags: [
-      flag('--prefix <text>', 'Only keys with this prefix.'),
-      flag('--resume', 'Continue an interrupted export after the last key in the file.'),
-      flag('--after <key>', 'Start after this key.'),
-      flag('--after-db <n>', 'The database of that key.', { type: 'integer' }),
+      'The export has all that the API key can read, with collections and expirations, while others continue to write. Its last line proves that it is complete. Only then does the file get its name, and replace an existing one. A new file is only readable by you. If the export fails, the exit code is 1. See docs/IMPORT.md.',
+    args: [
+      parameter('[file]', 'The file to create or replace. Writes to stdout if omitted or -.', { content: 'path' }),
     ],
-    scope: [flag('--db <n>', 'Only this database. Default: all.', { type: 'integer' }), KEY_ENCODING],
+    flags: [
+      EXPORTED_PREFIX,
+      flag('--spaces <list>', 'Only these kinds of data, separated by commas: value, cache, `blob` (files).', {
+        isList: true,
+      }),
+    ],
+    scope: [flag('--db <n>', 'Only this database, and no files. Default: all.', { type: 'integer' }), KEY_ENCODING],
     isPatient: true,
     examples: {
       'export app.ndjson': 'everything that the API key can read',
-      'export app.ndjson --resume': 'continues after an interruption',
       'export --prefix user: | gzip > users.ndjson.gz': 'compressed',
     },
   },
@@ -296,6 +298,7 @@ const CACHE = {
     examples: { 'iterate prefix session:': 'the first 100' },
   },
   ...others,
+  export: { ...others.export, summary: 'Save the cache as it is at one moment.', flags: [EXPORTED_PREFIX] },
 }
 
 export const VALUE_COMMANDS = storeCommands('', VALUES, async (name) =>

@@ -4,6 +4,7 @@ import { isUtf8 } from 'node:buffer'
 import type { IncomingHttpHeaders } from 'node:http'
 import { decodeExtended, encodeExtended, parse } from 'content-disposition'
 import { insiError } from '../../contract/errors.ts'
+import type { FileHeaders } from '../../contract/export-format.ts'
 import type { StoredBlob } from '../../state/state-reader.ts'
 
 /** A blob has this as JSON. */
@@ -86,6 +87,21 @@ export function headersToKeep(
 
 const servedOf = (json: string): Served => (json === '' ? {} : (JSON.parse(json) as Served))
 
+/** The values with which an upload stores the same headers again. */
+export function fileHeadersOf(stored: string): FileHeaders {
+  const { caching, disposition, expires, language } = servedOf(stored)
+  const name = disposition?.name ? `; ${nameParameter(disposition.name)}` : ''
+  return {
+    content_disposition: disposition && (disposition.isInline ? 'inline' : 'attachment') + name,
+    cache_control: caching?.join(', '),
+    content_language: language,
+    expires,
+  }
+}
+
+const nameParameter = (name: string): string =>
+  PLAIN_NAME.test(name) ? `filename="${name}"` : `filename*=${encodeExtended(name)}`
+
 /** curl sends UTF-8, and browsers send Latin-1. */
 function textOf(header: string | undefined): string | undefined {
   const bytes = Buffer.from(header ?? '', 'latin1')
@@ -117,8 +133,7 @@ export function presentationHeaders(
   const { disposition, language } = servedOf(headers)
   const isInline = SHOWN_TYPE.test(contentType) && !asked.isDownload && disposition?.isInline !== false
   const chosen = safeName(asked.name) || (disposition?.name ?? '')
-  const encoded = encodeExtended(chosen || (String(key).split('/').at(-1) ?? ''))
-  const name = PLAIN_NAME.test(chosen) ? `filename="${chosen}"` : `filename*=${encoded}`
+  const name = chosen ? nameParameter(chosen) : `filename*=${encodeExtended(String(key).split('/').at(-1) ?? '')}`
   return [
     'Content-Disposition',
     `${isInline ? 'inline' : 'attachment'}; ${name}`,

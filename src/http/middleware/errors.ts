@@ -1,10 +1,13 @@
 // Converts every thrown error to a response, and logs failed logins and the details that a 500 hides.
+import type { Clock } from '../../base/clock.ts'
 import { HintedError, InsiError, limitNameOf } from '../../base/errors.ts'
 import type { ErrorDetails } from '../../base/errors.ts'
 import { LineBudget } from '../../base/log.ts'
 import { DETAIL_HEADERS, ERRORS, isErrorCode } from '../../contract/errors.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
-import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
+import { EXPORT_FAILURE } from '../../contract/export-format.ts'
+import { EXPORT } from '../../contract/export-route.ts'
+import { FAILURE_LINES_PER_SECOND_MAX, SOCKET_CLOSE_TIMEOUT_MS } from '../../contract/limits.ts'
 import { withEndOfToken } from '../../services/access/ended-tokens.ts'
 import { faultOf } from '../../services/monitoring/limit-list.ts'
 import { sendError } from '../answers.ts'
@@ -60,6 +63,7 @@ export function answerErrors({ clock, config, log, nodeId, services }: HttpDeps)
       const fields = { requestId, route: endpoint?.route.name, err: error }
       log.error(skipped === 0 ? fields : { ...fields, skipped }, 'internal error in a request')
     }
+    if (endpoint?.route === EXPORT && ctx.res.headersSent) return failExport(ctx, clock, code, explained(message))
     if (refuseStream(ctx, code, explained(message), details)) return
     const isUpstashPath = code === 'ROUTE_NOT_FOUND' && isFromUpstash(ctx.req.headers)
     const more = isUpstashPath
@@ -70,6 +74,15 @@ export function answerErrors({ clock, config, log, nodeId, services }: HttpDeps)
     const hint = explained(error instanceof HintedError ? error.hint : hintOf(code, ctx, config.nodes[nodeId], details))
     sendError(ctx, status, errorBody(code, message, requestId, { hint, ...more }), headers)
   }
+}
+
+/**
+ * The line has the reason, and breaking the connection tells programs such as curl that the export is incomplete. That waits a moment,
+ * because clients drop what they have not read yet.
+ */
+function failExport({ res }: RequestContext, clock: Clock, errorType: ErrorCode, message: string): void {
+  res.write(`${JSON.stringify(EXPORT_FAILURE.toWire({ errorType, message }))}\n`)
+  clock.after(SOCKET_CLOSE_TIMEOUT_MS, () => res.destroy(), { unref: true })
 }
 
 /** Many reads end like this, and an exception that passes through the middleware would make them much more expensive. */

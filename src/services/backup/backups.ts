@@ -9,11 +9,12 @@ import { spanAt } from '../../archive/formats/spans.ts'
 import type { Consistency } from '../../contract/route.ts'
 import type { TenantId } from '../../state/commands/commands.ts'
 import type { SnapshotBlob, StreamedSnapshot } from '../../state/snapshots/streamed-snapshot.ts'
-import type { BlobService } from '../files/blobs.ts'
 import { SourceFailed } from '../files/content-exchange.ts'
 import type { CommonParts } from '../parts.ts'
 import type { Caller } from '../requests/caller.ts'
 import type { LargeCommits } from '../values/large-commits.ts'
+import { Pins } from './pin.ts'
+import type { Origin, PinDeps } from './pin.ts'
 
 /** Concurrent backups per node, and bytes read at a time. */
 const BACKUPS_PER_NODE_MAX = 1
@@ -21,7 +22,6 @@ const BACKUP_CHUNK_BYTES = 256 * 1024
 
 /** A backup that has taken this long ends as soon as the disk is almost full. */
 const SHORT_DISK_DURATION_MS_MAX = 2 * 60 * 60_000
-const ROOM_CHECK_MS = 10_000
 
 /** A backup must work even if its audit record cannot be stored. */
 const RECORD_WAIT_MS_MAX = 1_000
@@ -33,7 +33,7 @@ const NO_PIECE = Buffer.alloc(0)
 /** A `base` is the replicated state exactly as it is stored, so that log entries can be applied to it. */
 export type BackupKind = 'backup' | 'base'
 
-export interface BackupServiceDeps extends CommonParts {
+export interface BackupServiceDeps extends CommonParts, PinDeps {
   /** See openWholeSnapshot(). */
   readonly snapshots: {
     readonly spans: { readonly all: readonly Span[] }
@@ -43,7 +43,6 @@ export interface BackupServiceDeps extends CommonParts {
       waitFor: (tenantId: TenantId) => Promise<void>,
     ): Promise<StreamedSnapshot>
   }
-  readonly blobs: Pick<BlobService, 'contentOf' | 'keepContent'>
   readonly largeCommits: Pick<LargeCommits, 'makeWayFor'>
   readonly version: string
 }
@@ -57,14 +56,13 @@ export interface BackupClient {
 
 export class BackupService {
   readonly #deps: BackupServiceDeps
-  /** Resolve when the snapshots of the current backups have been released. */
-  readonly #underWay = new Set<Promise<void>>()
+  readonly #pins: Pins
   /** Includes backups that are still waiting for the read barrier. */
   readonly #counts = { backup: 0, base: 0 }
-  readonly #stopping = new AbortController()
 
   constructor(deps: BackupServiceDeps) {
     this.#deps = deps
+    this.#pins = new Pins(deps)
   }
 
   /**
@@ -77,33 +75,22 @@ export class BackupService {
     kind: BackupKind = 'backup',
     client?: BackupClient,
   ): Promise<Backup> {
-    const { blobs, clock, largeCommits, readGate, replicator, snapshots } = this.#deps
+    const { clock, largeCommits, readGate, replicator, snapshots } = this.#deps
     if (this.#counts[kind] >= BACKUPS_PER_NODE_MAX) throw insiError('BACKUP_UNDER_WAY')
     this.#counts[kind] += 1
-    const abortion = new AbortController()
-    const signal = AbortSignal.any([abortion.signal, this.#stopping.signal])
-    const endForRoom = (): void => abortion.abort(insiError('DISK_FULL', 'The disk is too full for a backup'))
-    const dueMs = clock.monotonicMs() + SHORT_DISK_DURATION_MS_MAX
-    const checkRoom = (): void => {
-      if (clock.monotonicMs() >= dueMs && replicator.status().diskRoom !== 'ample') endForRoom()
-    }
-    const timer = clock.every(ROOM_CHECK_MS, checkRoom, { unref: true })
-    const ended = Promise.withResolvers<void>()
-    let releaseContent = (): void => {}
+    const pin = this.#pins.begin('a backup', SHORT_DISK_DURATION_MS_MAX)
+    const { signal } = pin
     let releaseLog: ((isDelivered: boolean) => void) | undefined
     const onEnd = (isComplete = false): void => {
       releaseLog?.(isComplete)
-      timer.cancel()
-      releaseContent()
       this.#counts[kind] -= 1
-      this.#underWay.delete(ended.promise)
-      ended.resolve()
+      pin.release()
     }
     try {
       const barrier = (): Promise<void> =>
         readGate.enter(caller, consistency, kind === 'base' ? ['value'] : ['value', 'cache'])
       await barrier()
-      const origin = this.#usableOrigin()
+      const origin = this.#pins.usableOrigin()
       client?.onWait()
       const noted = caller.audit?.note({ action: 'cluster.backup', entity: null, target: null, details: {} })
       // A record that follows the backup would count as a write that the backup lacks.
@@ -114,14 +101,14 @@ export class BackupService {
         })
         signal.throwIfAborted()
       }
-      releaseContent = blobs.keepContent(endForRoom)
+      pin.keepContent()
       const snapshot = await snapshots.openSnapshot(kind, barrier, async (tenantId) => {
         client?.onWait()
         await largeCommits.makeWayFor(tenantId)
         for (const one of [signal, client?.signal]) one?.throwIfAborted()
       })
       if (kind === 'base') releaseLog = replicator.keepLogForArchiver?.(snapshot.index)
-      this.#underWay.add(ended.promise)
+      pin.noteSnapshot()
       // A base must not contain entries from after its time.
       const createdAt = new Date(
         kind === 'base' ? Math.max(this.#deps.replicator.clusterTimeMs ?? 0, this.#deps.reader.timeMs) : clock.nowMs(),
@@ -134,22 +121,10 @@ export class BackupService {
   }
 
   /** Aborts all backups in progress and resolves once they have released the store. */
-  async stop(): Promise<void> {
-    this.#stopping.abort(insiError('NODE_STOPPING'))
-    await Promise.all(this.#underWay)
-  }
-
-  #usableOrigin(): Origin {
-    this.#stopping.signal.throwIfAborted()
-    const { clusterId, isCopy, nodeId, obstacle, quarantined } = this.#deps.replicator.status()
-    if (quarantined !== null) throw insiError('NODE_QUARANTINED')
-    if (isCopy === true) throw insiError('NODE_QUARANTINED', obstacle ?? undefined)
-    if (clusterId === null || this.#deps.reader.appliedIndex === 0) throw insiError('NO_LEADER')
-    return { clusterId, nodeId }
+  stop(): Promise<void> {
+    return this.#pins.stop()
   }
 }
-
-type Origin = Pick<BackupManifest, 'clusterId' | 'nodeId'>
 
 /** A backup in progress. The caller must call end(). */
 export class Backup {

@@ -298,8 +298,8 @@ export class BlobService {
   }
 
   /** See ContentKeeper.pin(). */
-  keepContent(onShort: () => void): () => void {
-    return this.#deps.keeper.pin(onShort)
+  keepContent(onShort: () => void, tenantId?: TenantId): () => void {
+    return this.#deps.keeper.pin(onShort, tenantId)
   }
 
   /**

@@ -54,13 +54,14 @@ export class ContentKeeper {
   /** False if this object may have missed new blobs. In that case, nothing may be removed. */
   #isUpToDate = false
   #isStopped = false
-  readonly #pins = new Set<() => void>()
+  /** With the tenant whose content each of them keeps. Undefined for all. */
+  readonly #pins = new Map<() => void, TenantId | undefined>()
   /** Whether pins prevent the removal of any content. */
   #isKeeping = false
   /** Monotonic time of the next removal of unclaimed content. */
   #removeAtMs = Number.NEGATIVE_INFINITY
   /** Old content that the archive of the log may still need, the earliest monotonic time of its removal, and an index after its last use. */
-  readonly #delayed = new Map<string, { readonly atMs: number; readonly index: number }>()
+  readonly #delayed = new Map<string, { readonly atMs: number; readonly index: number; readonly tenantId: TenantId }>()
   #delaysUntilMs = Number.NEGATIVE_INFINITY
   /** The last entry that the archiver has stored, and the monotonic time until which it counts as working. */
   #archiver = { through: 0, untilMs: Number.NEGATIVE_INFINITY }
@@ -136,13 +137,13 @@ export class ContentKeeper {
   }
 
   /**
-   * Keeps the content of deleted and replaced blobs until the returned function is called. If disk space runs low, `onShort` is called and
-   * should make sure that the content is released soon.
+   * Keeps the content of deleted and replaced blobs, of one tenant or of all, until the returned function is called. If disk space runs
+   * low, `onShort` is called and should make sure that the content is released soon.
    */
-  pin(onShort: () => void): () => void {
+  pin(onShort: () => void, tenantId?: TenantId): () => void {
     // Each call needs its own entry, even with the same function.
     const pin = (): void => onShort()
-    this.#pins.add(pin)
+    this.#pins.set(pin, tenantId)
     return () => void this.#pins.delete(pin)
   }
 
@@ -191,23 +192,24 @@ export class ContentKeeper {
         if (contentId !== null) repair.want(tenantId, key)
       }
       if (previousId === null || (contentId !== null && contentNameOf(previousId) === contentNameOf(contentId))) return
-      await this.#removeOld(previousId)
+      await this.#removeOld(previousId, tenantId)
     })
   }
 
-  /** Removes the content of a deleted or replaced blob, unless a backup may still need it. */
-  async #removeOld(contentId: Uint8Array): Promise<void> {
+  /** Removes the content of a deleted or replaced blob, unless a backup or an export may still need it. */
+  async #removeOld(contentId: Uint8Array, tenantId: TenantId): Promise<void> {
     const nowMs = this.#deps.clock.monotonicMs()
     if (nowMs < this.#delaysUntilMs && this.#delayed.size < CANDIDATES_MAX)
       this.#delayed.set(contentNameOf(contentId), {
         atMs: nowMs + REMOVAL_DELAY_MS,
         index: this.#deps.reader.appliedIndex,
+        tenantId,
       })
-    else await this.#removeUnlessPinned(contentNameOf(contentId))
+    else await this.#removeUnlessPinned(contentNameOf(contentId), tenantId)
   }
 
-  async #removeUnlessPinned(contentId: string): Promise<void> {
-    if (this.#pins.size > 0) {
+  async #removeUnlessPinned(contentId: string, tenantId: TenantId): Promise<void> {
+    if (this.#pins.values().some((owner) => (owner ?? tenantId) === tenantId)) {
       this.#unclaimed.set(contentId, 0)
       this.#isKeeping = true
     } else await this.#deps.files.remove(contentId)
@@ -231,15 +233,16 @@ export class ContentKeeper {
     this.#do(async () => {
       this.#isUpkeepDue = false
       const { clock, replicator } = this.#deps
-      for (const [contentId, { atMs, index }] of this.#delayed) {
+      for (const [contentId, { atMs, index, tenantId }] of this.#delayed) {
         const { through, untilMs } = this.#archiver
         const dueMs = index > through ? Math.max(atMs, untilMs) : atMs
         if (clock.monotonicMs() < dueMs && replicator.status().diskRoom === 'ample') break
         this.#delayed.delete(contentId)
-        await this.#removeUnlessPinned(contentId)
+        await this.#removeUnlessPinned(contentId, tenantId)
       }
       this.#isKeeping &&= this.#pins.size > 0
-      if (this.#isKeeping && replicator.status().diskRoom !== 'ample') for (const onShort of this.#pins) onShort()
+      if (this.#isKeeping && replicator.status().diskRoom !== 'ample')
+        for (const onShort of this.#pins.keys()) onShort()
       if (clock.monotonicMs() >= this.#sweepAtMs) await this.#sweep()
       await this.#removeUnclaimed()
     })

@@ -523,6 +523,14 @@ export const LIMITS = {
     remedy: 'more nodes',
     effect: '`OVERLOADED`. It is lower with a smaller heap or `ulimit -n`',
   },
+  exports: {
+    reason: 'capacity',
+    name: 'limit on the exports in progress on a node',
+    size: () =>
+      `${count(FIXED.EXPORTS_PER_TENANT_MAX)} for each tenant, one of them with a signed token, and ${count(FIXED.EXPORTS_MAX)} in total`,
+    remedy: 'more nodes',
+    effect: '`OVERLOADED`',
+  },
   unreadTime: {
     reason: 'capacity',
     name: 'time limit for reading a response',

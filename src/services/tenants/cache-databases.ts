@@ -40,6 +40,7 @@ export const settingsCommandFor = (cacheBits: number): string =>
   `insic settings set --cache-databases ${databasesInBits(cacheBits).join() || 'none'}`
 
 const insicFor = (isCache: boolean): string => (isCache ? 'insic cache' : 'insic')
+const exportOf = (isCache: boolean): string => (isCache ? 'insic cache export' : 'insic export --spaces value')
 const namesOf = (databases: readonly Database[]): string =>
   databases.map(({ number }) => `database ${number}`).join(' and ')
 
@@ -55,8 +56,8 @@ function notEmpty(hidden: readonly Database[], shown: readonly Database[], toBit
     databases.map(({ number, space }) => `${step(space === 'cache', number)} --db ${number}`)
   const replaced = shown.filter(({ number }) => hidden.some((one) => one.number === number))
   const steps = [
-    ...each(replaced, (isCache, number) => `${insicFor(isCache)} export db${number}-replaced.ndjson`),
-    ...each(hidden, (isCache, number) => `${insicFor(isCache)} export db${number}.ndjson`),
+    ...each(replaced, (isCache, number) => `${exportOf(isCache)} db${number}-replaced.ndjson`),
+    ...each(hidden, (isCache, number) => `${exportOf(isCache)} db${number}.ndjson`),
     ...each(hidden, (isCache) => `${insicFor(isCache)} delete-range '*' --all --yes --key-encoding escaped`),
     settingsCommandFor(toBits),
     ...each(hidden, (isCache, number) => `${insicFor(!isCache)} import db${number}.ndjson`),
@@ -95,7 +96,7 @@ export async function confirmChange(deps: CacheDatabasesDeps, change: CacheChang
   if (hidden.length === 0) return
   const hiddenByUndo = await hiddenBy(deps, reversed(change)).catch(unknownOutcome)
   if (hiddenByUndo.length > 0) {
-    const exports = hidden.map(({ number, space }) => `${insicFor(space === 'cache')} export --db ${number}`)
+    const exports = hidden.map(({ number, space }) => `${exportOf(space === 'cache')} --db ${number}`)
     throw insiError(
       'DATABASE_NOT_EMPTY',
       `The setting has changed, but a client wrote to ${namesOf(hidden)} at the same moment, and Redis clients do not see those keys. Get them with \`${exports.join(' && ')}\``,

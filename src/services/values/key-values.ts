@@ -4,6 +4,7 @@ import { expiryText } from '../../base/clock-ahead.ts'
 import { InsiError } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import { ERRORS, insiError, isErrorCode } from '../../contract/errors.ts'
+import type { ExportSection } from '../../contract/export-format.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import { ITERATE_PAGE_BYTES_MAX, PAGES_PER_TENANT_MAX, WAITING_REQUESTS_PER_TENANT_MAX } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
@@ -62,7 +63,12 @@ export interface HeadReaders {
   readonly firstFields: (...args: [...Parameters<OpenLongString>, count: number, nowMs: number]) => Iterable<Field>
   /** The consumer groups of a stream. `read` gets its key, and those of its pages. */
   readonly readGroups: (key: Buffer, read: (key: Buffer) => StoredRecord | undefined) => ConsumerGroups
+  /** All of a collection, as an export lists it. A long string has a row for each of its pieces. */
+  readonly readRows: (...args: [...Parameters<OpenLongString>, nowMs: number]) => Iterable<StoredRow>
 }
+
+/** Its words have one character for each byte. */
+export type StoredRow = readonly [section: ExportSection, words: readonly string[]]
 
 export type ConsumerGroups = Pick<LongCollection, 'groupCount' | 'groups'>
 

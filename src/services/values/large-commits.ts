@@ -78,6 +78,10 @@ export class LargeCommits {
   constructor(deps: LargeCommitsDeps) {
     this.#deps = deps
     deps.replicator.channel.respond('backup-waits', () => (this.#holdBack(), { type: 'backup-waits' }))
+    deps.replicator.channel.respond('export-waits', async ({ durationMs, tenantId }) => {
+      await this.#pauseHere(tenantId, durationMs)
+      return { type: 'export-waits' }
+    })
     this.#upkeep = regularWork(deps.clock, POLL_MS, () => this.#endAbandoned())
   }
 
@@ -101,6 +105,25 @@ export class LargeCommits {
     if (address === null) this.#holdBack()
     else void replicator.channel.ask(address, { type: 'backup-waits' }, HELD_BACK_MS)
     await Promise.race([locks.untilFree(tenantId, BOTH_SPACES), delay(clock, POLL_MS)])
+  }
+
+  /**
+   * For an export on any node. Resolves when a pause begins in which the tenant has no large commit and no mixed write, or after a while
+   * without one.
+   */
+  async pause(tenantId: TenantId, durationMs: number): Promise<void> {
+    const { clock, replicator } = this.#deps
+    const { address } = replicator.channel.leadership
+    if (address === null) await Promise.race([this.#pauseHere(tenantId, durationMs), delay(clock, HELD_BACK_MS)])
+    else await replicator.channel.ask(address, { type: 'export-waits', tenantId, durationMs }, HELD_BACK_MS)
+  }
+
+  #pauseHere(tenantId: TenantId, durationMs: number): Promise<void> {
+    const { cacheGroup, clock } = this.#deps
+    return new Promise((begin) => {
+      const pause = (): Promise<void> => (begin(), delay(clock, durationMs))
+      void this.#inTurn(tenantId, () => cacheGroup.withoutHolds(tenantId, pause))
+    })
   }
 
   #holdBack(): void {

@@ -18,7 +18,7 @@ import { EXAMPLES, SETUP } from '../../valkey/examples.ts'
 const SECRET = 'a-classified'
 const SCRIPT = `return '${SECRET}'`
 /** Positions in the log, random IDs, times, and what is counted in the background. */
-const CHANGING = /"(as_of|id|\w+_at|events_emitted|subscribers)":[^,}]+/g
+const CHANGING = /"(as_of|id|sha256|tenant|\w+_at|events_emitted|subscribers)":[^,}]+/g
 
 type Fields = Record<string, unknown>
 
@@ -126,7 +126,7 @@ test('a tenant gets the same answers whether or not its neighbor has data, and c
   await fill(owner, SECRET)
   const own = await tour(owner, true, alias)
   expect(own.revealing).toEqual(
-    expect.arrayContaining(['value.get', 'cache.get', 'blob.get', 'blob.uploads', 'key.list']),
+    expect.arrayContaining(['value.get', 'cache.get', 'blob.get', 'blob.uploads', 'key.list', 'export']),
   )
   for (const token of [older, newer]) expect(await tours(token)).toEqual(alone)
   expect((await tour(owner, true, alias)).steady).toEqual(own.steady)

@@ -99,6 +99,11 @@ export class Group {
     })
   }
 
+  *consumerNames(): Generator<string> {
+    for (const [key] of this.#tree(2).range(...rangeOf(this.#tree(2), this.#prefix)))
+      yield key.slice(this.#prefix.length)
+  }
+
   hasConsumer(consumer: string): boolean {
     return this.#tree(2).get(this.#prefix + consumer) !== undefined
   }
