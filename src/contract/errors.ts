@@ -60,7 +60,7 @@ export const ERRORS = {
   NOT_AN_INTEGER: entry(
     400,
     'The existing value is not a valid integer, cannot bump.',
-    'Only values that are decimal 64-bit integers can be bumped.',
+    'Only values that are decimal 64-bit integers can be bumped, or compared with less and greater.',
   ),
   INVALID_INCREMENT: entry(
     400,
@@ -360,7 +360,7 @@ export const ERRORS = {
   UPGRADE_PENDING: entry(
     503,
     'Some nodes do not support this operation yet. Nothing was changed',
-    'Ask the operator to finish upgrading all nodes, to turn off keepFormatsOf, or to remove members that no longer exist. Then try again.',
+    'New features work a day after all nodes were upgraded. Ask the operator to finish and confirm the upgrade (docs/UPGRADING.md), or to remove members that no longer exist.',
     RETRY,
   ),
   OUTCOME_UNKNOWN: entry(

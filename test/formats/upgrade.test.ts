@@ -52,6 +52,26 @@ async function expectJobsRun(cluster: ProcessCluster, key: string): Promise<void
   }
 }
 
+/** No node may ignore what needs the newest commands, whichever releases it and its leader run. */
+async function expectNewFieldsRefused(cluster: ProcessCluster): Promise<void> {
+  const set = { key: 'refused', value: '', keep_ttl: true }
+  const requests = [
+    ['set', set],
+    ['cache/cas', { key: 'refused', revision: 0, new_value: '', keep_ttl: true }],
+    ['batch', { operations: ['value', 'cache'].map((space) => ({ op: 'set', space, ...set })) }],
+    ['txn', { compare: [{ op: 'less', key: 'refused', value: 1 }] }],
+  ] as const
+  for (const nodeId of cluster.nodeIds) {
+    for (const [route, body] of requests) {
+      const { text } = await eventually('the node decides', async () => {
+        const answer = await cluster.callOnce(nodeId, `/db/api/v1/${route}`, { body })
+        return answer.status !== 503 || answer.text.includes('UPGRADE_PENDING') ? answer : undefined
+      })
+      expect([nodeId, route, text]).toEqual([nodeId, route, expect.stringMatching(/INVALID_FIELD|UPGRADE_PENDING/)])
+    }
+  }
+}
+
 /** The log and the records of a stopped node. LevelDB rewrites its files whenever it opens them. */
 async function dataOf(cluster: ProcessCluster, nodeId: string): Promise<string[]> {
   const log = cluster.dataOf(nodeId, 'log')
@@ -89,6 +109,7 @@ test('no acknowledged write is lost, and all nodes keep the same state', async (
       if (nodeId !== 'node0') await cluster.lead(nodeId === 'node1' ? 'node1' : 'node0')
       await moreWrites()
       await untilKnown((attempt) => expectJobsRun(cluster, `${attempt} before ${nodeId}`))
+      await expectNewFieldsRefused(cluster)
       if (nodeId !== 'node0') {
         const commands = [['MULTI'], ['HSET', 'timed', 'a', 1], setField, ['EXEC'], ['EXISTS', 'timed']]
         const replies = await untilKnown(() => cluster.redis('node0').sendAll(commands))

@@ -53,9 +53,10 @@ test('it contains each route once, with its fields, responses and errors', () =>
     if (route.upload === true) expect(content).toHaveProperty('application/octet-stream')
     if (isQuery) expect(operation?.parameters.map(({ name }) => name)).toEqual(expect.arrayContaining(names))
     else if (names.length > 0) {
-      expect(Object.keys(body?.properties ?? {})).toEqual(
-        /^(value|cache)\.(delete|getdel)$/.test(route.name) ? [...names, 'value', 'revision', 'encoding'] : names,
-      )
+      // These share their schema with another route.
+      const conditions = /^(value|cache)\.(delete|getdel)$/.test(route.name) ? ['value', 'revision', 'encoding'] : []
+      const shared = route.name.endsWith('.setnx') ? ['keep_ttl'] : conditions
+      expect(Object.keys(body?.properties ?? {})).toEqual([...names, ...shared])
       expect(body?.required ?? []).toEqual(route.fields.flatMap((field) => (field.required ? [field.name] : [])))
     }
     expect(Object.keys(operation?.responses ?? {})).toContain(
