@@ -239,6 +239,7 @@ test.each(['Insi', 'Valkey'])('a small hash in %s is read at one time, with the 
   const source: Source = {
     ask: (commands) => change().then(() => client.sendAll(commands as Word[][]) as Promise<SourceReply[]>),
     leftOut: new LeftOut(),
+    nowMs: Date.now,
   }
   const found: unknown[][] = []
   for await (const [, parts] of readCollections(source, [{ key: Buffer.from('h'), type: 'hash' }]))

@@ -1,7 +1,7 @@
 // The databases of a tenant as Redis commands reach them over HTTP. Each number is either durable or a cache.
 import { messageOf } from '../../base/errors.ts'
 import { ClientError, TooLargeReply, isErrorReply, isTooLargeForProxy } from '../../client/errors.ts'
-import { runRedis } from '../../client/redis.ts'
+import { runOneRedis, runRedis } from '../../client/redis.ts'
 import type { HttpClient } from '../../client/transport/http.ts'
 import type { Space } from '../../contract/limits.ts'
 import type { Row } from '../transfer/collection-parts.ts'
@@ -9,7 +9,7 @@ import type { SourceReply } from '../transfer/collection-reader.ts'
 
 export class RedisDatabases {
   readonly #http: HttpClient
-  readonly #spaces = new Map<number, Space | undefined>()
+  readonly #spaces = new Map<number, Space>()
 
   constructor(http: HttpClient) {
     this.#http = http
@@ -32,24 +32,14 @@ export class RedisDatabases {
     }
   }
 
-  /** What Redis clients see in a database. Undefined if the server is too old to run their commands over HTTP. */
-  async spaceOf(db: number, signal: AbortSignal): Promise<Space | undefined> {
-    if (!this.#spaces.has(db)) {
-      const [info] = await this.ask(db, [['CLIENT', 'INFO']], signal).catch((error: unknown) => {
-        if (error instanceof ClientError && error.facts.status === 404) return []
-        throw error
-      })
-      if (info instanceof Error) throw info
-      this.#spaces.set(db, typeof info === 'string' ? (info.includes('store=cache') ? 'cache' : 'value') : undefined)
+  /** What Redis clients see in a database. */
+  async spaceOf(db: number, signal: AbortSignal): Promise<Space> {
+    let space = this.#spaces.get(db)
+    if (space === undefined) {
+      const info = await runOneRedis(this.#http, ['CLIENT', 'INFO'], { db, signal })
+      this.#spaces.set(db, (space = String(info).includes('store=cache') ? 'cache' : 'value'))
     }
-    return this.#spaces.get(db)
-  }
-
-  /** Why commands cannot reach the collections there. Undefined if they can. */
-  async obstacle(db: number, space: Space, signal: AbortSignal): Promise<string | undefined> {
-    const actual = await this.spaceOf(db, signal)
-    if (actual === undefined) return 'server_too_old_for_collections'
-    return actual === space ? undefined : `collection_in_a_${actual === 'cache' ? 'cache' : 'durable'}_database`
+    return space
   }
 }
 

@@ -227,9 +227,9 @@ const VALUES = {
     },
   },
   import: {
-    summary: 'Import keys and values from an export or another database.',
+    summary: 'Import an export, or the keys of another database.',
     details:
-      'The file is an export, or contains JSON objects with key and value, and optionally encoding (base64), db, key_encoding, ttl_ms or expires_at. Or it is CSV, with these names in its first line. It can be compressed with gzip. Existing keys are replaced. If a key repeats, its last entry wins, and a warning says so. If the import fails, the error says how to continue. To copy a Redis or Valkey server, write its address instead of a file: redis://[user:password@]host[:port][/db], or rediss:// for TLS. The password can also be in REDISCLI_AUTH. insic import copies all databases unless you choose one in the address. With --db or insic cache import, only one is copied. Keys that were left out or evicted are listed, and the exit code is then 1. See docs/IMPORT.md for Redis, CSV and etcd.',
+      'The keys and files of an export go where they were. An export that is incomplete or was changed is refused. Another file contains JSON objects with key and value, and optionally encoding (base64), db, key_encoding, ttl_ms or expires_at. Or it is CSV, with these names in its first line. It can be compressed with gzip. Existing keys are replaced. If a key repeats, its last entry wins, and a warning says so. If the import fails, the error says how to continue. To copy a Redis or Valkey server, write its address instead of a file: redis://[user:password@]host[:port][/db], or rediss:// for TLS. The password can also be in REDISCLI_AUTH. insic import copies all databases unless you choose one in the address. With --db or insic cache import, only one is copied. Keys that were left out or evicted are listed, and the exit code is then 1. See docs/IMPORT.md for Redis, CSV and etcd.',
     args: [
       parameter('[file]', 'The file, or the address of a Redis server. Reads stdin if omitted or -.', {
         content: 'path',
@@ -240,17 +240,21 @@ const VALUES = {
       flag('--skip <n>', 'Skip this many lines.', { type: 'integer', isCount: true, defaultText: '0' }),
       flag('--key-column <name>', 'For CSV: the column with the keys. Unknown columns are then ignored.'),
       flag('--value-column <name>', 'For CSV: the column with the values.'),
-      flag('--compare', 'For Redis: change nothing, and list the keys that differ.'),
+      flag('--compare', 'For an export or Redis: change nothing, and list what differs.'),
       flag(
         '--extra <action>',
-        'For Redis: keep or delete the keys that only Insi has. By default, they are listed, and the exit code is 1.',
+        'For an export or Redis: keep or delete what only Insi has. By default, --compare and an import from Redis list it, and exit with 1.',
       ),
     ],
-    scope: [flag('--db <n>', 'The database for entries that do not name one.', { type: 'integer' })],
+    scope: [
+      flag('--db <n>', 'The database for entries that do not name one, or for an export of one database.', {
+        type: 'integer',
+      }),
+    ],
     isPatient: true,
     examples: {
       'import app.ndjson': 'prints how many entries were imported',
-      'import app.ndjson --skip 1': 'continues after the first line',
+      'import app.ndjson --extra delete': 'also deletes what the export does not have',
       'import redis://localhost user: team:': 'copies keys with these prefixes from Redis',
     },
   },

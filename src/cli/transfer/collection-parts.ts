@@ -1,23 +1,24 @@
-// The parts into which `export` and `import` split a collection, and how a part is written in a file.
+// The parts in which `import` reads and stores a collection.
+import { COLLECTION_TYPES } from '../../contract/collection-types.ts'
+import type { CollectionType } from '../../contract/collection-types.ts'
 import { decodeBase64 } from '../../contract/encoded-value.ts'
-
-export const COLLECTION_TYPES = ['hash', 'list', 'set', 'zset', 'stream'] as const
-export type CollectionType = (typeof COLLECTION_TYPES)[number]
-
-/** Only streams have more than members. */
-export const SECTIONS = ['members', 'ids', 'groups', 'consumers', 'pending'] as const
-export type Section = (typeof SECTIONS)[number]
+import { EXPORT_SECTIONS } from '../../contract/export-format.ts'
+import type { ExportSection } from '../../contract/export-format.ts'
 
 /** Text, or bytes if it is not valid UTF-8. */
 export type Word = string | Uint8Array
 export type Row = readonly Word[]
 
-export interface Part {
-  readonly type: CollectionType
+/** Which of the lines of a key this is. */
+export interface Position {
   /** Counts from 0. */
   readonly number: number
   readonly isLast: boolean
-  readonly section: Section
+}
+
+export interface Part extends Position {
+  readonly type: CollectionType
+  readonly section: ExportSection
   readonly rows: readonly Row[]
 }
 
@@ -53,29 +54,25 @@ export function runsOf<Item>(items: readonly Item[], sizeMax: number, measure: (
 export const chunksOf = (rows: readonly Row[]): Row[][] =>
   runsOf(rows, PART_SIZE_MAX, (row) => Math.max(sizeOf(row), PART_SIZE_MAX / PART_ROWS_MAX))
 
-/** The fields of a line in an export. */
-export function fieldsOfPart({ isLast, number, rows, section, type }: Part): Record<string, unknown> {
-  const jsonOf = (word: Word): unknown =>
-    typeof word === 'string' ? word : { base64: Buffer.from(word).toString('base64') }
-  return { type, part: number || undefined, more: !isLast || undefined, [section]: rows.map((row) => row.map(jsonOf)) }
-}
-
-type PartFields = { readonly [_ in Section | 'type' | 'part' | 'more']?: unknown }
+type PartFields = { readonly [_ in ExportSection | 'type' | 'part' | 'more']?: unknown }
 
 const MEMBER_WIDTHS = { hash: 2, list: 1, set: 1, zset: 2 } as const
 const STREAM_WIDTHS = { ids: 3, groups: 3, consumers: 2, pending: 5 } as const
 
+export function parsePosition({ more = false, part: number = 0 }: PartFields): Position {
+  if (typeof number !== 'number' || typeof more !== 'boolean')
+    throw new Error('part must be a number, and more a boolean')
+  return { number, isLast: !more }
+}
+
 export function parsePart(fields: PartFields): Part {
-  const { more = false, part: number = 0 } = fields
   const type = COLLECTION_TYPES.find((one) => one === fields.type)
   if (type === undefined)
     throw new Error(
       `type must be one of ${COLLECTION_TYPES.join(', ')}. Leave it out for a string. To copy the keys of a Redis server, run: insic import redis://HOST`,
     )
-  if (typeof number !== 'number' || typeof more !== 'boolean')
-    throw new Error('part must be a number, and more a boolean')
-  const allowed = type === 'stream' ? SECTIONS : SECTIONS.slice(0, 1)
-  const [section, ...others] = SECTIONS.filter((one) => fields[one] !== undefined)
+  const allowed = type === 'stream' ? EXPORT_SECTIONS : EXPORT_SECTIONS.slice(0, 1)
+  const [section, ...others] = EXPORT_SECTIONS.filter((one) => fields[one] !== undefined)
   if (section === undefined || others.length > 0 || !allowed.includes(section))
     throw new Error(`a ${type} needs exactly one list: ${allowed.join(', ')}. "insic export" writes it`)
   const rows = fields[section]
@@ -86,7 +83,7 @@ export function parsePart(fields: PartFields): Part {
   if (!Array.isArray(rows) || rows.length === 0 || !rows.every(isRow))
     throw new Error(`${section} must be a list of one or more lists${width === undefined ? '' : ` of length ${width}`}`)
   const parseRow = (row: unknown[]): Row => row.map((word, at) => parseWord(word, type === 'zset' && at === 1))
-  return { type, number, isLast: !more, section, rows: rows.map(parseRow) }
+  return { type, ...parsePosition(fields), section, rows: rows.map(parseRow) }
 }
 
 function parseWord(json: unknown, isScore: boolean): Word {

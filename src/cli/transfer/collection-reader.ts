@@ -1,9 +1,11 @@
-// Reads collections page by page with Redis commands, from Insi for `export` or from another server for `import`.
+// Reads collections page by page with Redis commands, from the source of an import or from its copy in Insi.
 import { setImmediate } from 'node:timers/promises'
 import { EXPIRES_AT_MS_MAX } from '../../base/expiry.ts'
 import { isErrorReply } from '../../client/errors.ts'
+import type { CollectionType } from '../../contract/collection-types.ts'
+import type { ExportSection } from '../../contract/export-format.ts'
 import { chunksOf, runsOf, sizeOf } from './collection-parts.ts'
-import type { CollectionType, Part, Row, Section, Word } from './collection-parts.ts'
+import type { Part, Row, Word } from './collection-parts.ts'
 import type { LeftOut } from './left-out.ts'
 
 /** Collections are read at the same time as long as they have this size together. */
@@ -39,6 +41,8 @@ export interface Source {
   /** Returns a reply or an error for each command. */
   readonly ask: (commands: readonly Row[]) => Promise<readonly SourceReply[]>
   readonly leftOut: LeftOut
+  /** The time of the server that the keys are copied to. */
+  readonly nowMs: () => number
   readonly warn?: (text: string) => void
 }
 
@@ -49,7 +53,7 @@ export interface CollectionKey {
 
 /** The last part has the reply to PTTL, and the time of that request. */
 type ReadPart = Part & { readonly ttlMs?: number; readonly readMs?: number }
-type Page = readonly [section: Section, rows: readonly Row[], hasMore?: boolean]
+type Page = readonly [section: ExportSection, rows: readonly Row[], hasMore?: boolean]
 type Ask = <Reply extends SourceReply>(...command: Row) => Promise<Reply>
 
 /** Yields the parts of each key, in order. If a key cannot be read to its end, its last part is missing. */
@@ -113,7 +117,7 @@ async function* partsOf(
         part = { type, number: (part?.number ?? -1) + 1, isLast: false, section, rows }
       }
     }
-    const readMs = Date.now()
+    const readMs = source.nowMs()
     const ttlMs = await ask<number>('PTTL', key)
     if (ttlMs !== MISSING && part !== undefined) yield { ...part, isLast: true, ttlMs, readMs }
     else if (ttlMs !== MISSING || (part?.number ?? 0) > 0) source.leftOut.add('changed_while_reading', key)
@@ -126,7 +130,11 @@ async function* partsOf(
 
 function pagesOf(source: Source, ask: Ask, { key, type }: CollectionKey, size: number): AsyncGenerator<Page, void> {
   if (type === 'hash') return hashPages(source, ask, key, size)
-  return type === 'stream' ? streamPages(ask, key) : type === 'list' ? listPages(ask, key) : scan(ask, key, type)
+  return type === 'stream'
+    ? streamPages(source, ask, key)
+    : type === 'list'
+      ? listPages(ask, key)
+      : scan(ask, key, type)
 }
 
 /** The commands that each source does not know, or does not allow. */
@@ -197,7 +205,7 @@ async function timesOf(source: Source, ask: Ask, key: Buffer, page: readonly Row
     let times = await askIfPossible<number[]>(source, ask, 'HPEXPIRETIME', ...args)
     if (refusals.get(source)?.get('HPEXPIRETIME') === 'forbidden') {
       const seconds = await askIfPossible<number[]>(source, ask, 'HTTL', ...args)
-      times = seconds?.map((one) => (one < 0 ? one : Date.now() + 1_000 * one))
+      times = seconds?.map((one) => (one < 0 ? one : source.nowMs() + 1_000 * one))
     }
     for (const ms of times ?? []) all.push(ms)
   }
@@ -206,7 +214,7 @@ async function timesOf(source: Source, ask: Ask, key: Buffer, page: readonly Row
 
 /** Calls `read` until it says that there is no more. After a reply that is too large, it asks for less. */
 async function* paged(
-  section: Section,
+  section: ExportSection,
   read: (count: number) => Promise<{ readonly rows: readonly Row[]; readonly hasMore: boolean }>,
 ): AsyncGenerator<Page, void> {
   for (let count = PAGE_ROWS_FIRST; ;) {
@@ -266,7 +274,7 @@ function listPages(ask: Ask, key: Buffer): AsyncGenerator<Page, void> {
   })
 }
 
-async function* streamPages(ask: Ask, key: Buffer): AsyncGenerator<Page, void> {
+async function* streamPages({ nowMs }: Source, ask: Ask, key: Buffer): AsyncGenerator<Page, void> {
   const stream = factsOf(await ask('XINFO', 'STREAM', key))
   const lastId = stream('last-generated-id')
   yield* range('members', async (start, count) => {
@@ -282,13 +290,13 @@ async function* streamPages(ask: Ask, key: Buffer): AsyncGenerator<Page, void> {
     yield ['consumers', consumers.map((one) => [name, factsOf(one)('name')])]
     yield* range('pending', async (start, count) => {
       const all = await ask<[string, Word, number, number][]>('XPENDING', key, name, start, lastId, count)
-      const rows = all.map(([id, owner, idleMs, times]) => [name, owner, id, `${Date.now() - idleMs}`, `${times}`])
+      const rows = all.map(([id, owner, idleMs, times]) => [name, owner, id, `${nowMs() - idleMs}`, `${times}`])
       return { rows, lastId: all.at(-1)?.[0] }
     })
   }
 
   function range(
-    section: Section,
+    section: ExportSection,
     read: (start: string, count: string) => Promise<{ readonly rows: Row[]; readonly lastId: string | undefined }>,
   ): AsyncGenerator<Page, void> {
     let start = '-'

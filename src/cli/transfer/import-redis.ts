@@ -1,15 +1,16 @@
 // Reads keys with Redis commands as entries for `import`, and counts those that Insi cannot store.
 import { isErrorReply } from '../../client/errors.ts'
+import { COLLECTION_TYPES } from '../../contract/collection-types.ts'
 import { keyFields } from '../../contract/encoded-key.ts'
 import { encodeValue } from '../../contract/encoded-value.ts'
-import { LONG_VALUE_BYTES_MAX, STANDARD_DATABASE, TTL_MS_MAX } from '../../contract/limits.ts'
+import { LONG_VALUE_BYTES_MAX, TTL_MS_MAX } from '../../contract/limits.ts'
 import type { CommandContext } from '../command.ts'
-import { COLLECTION_TYPES, runsOf } from './collection-parts.ts'
+import { runsOf } from './collection-parts.ts'
 import type { Word } from './collection-parts.ts'
 import { readCollections } from './collection-reader.ts'
 import type { CollectionKey, Source, SourceReply } from './collection-reader.ts'
-import { REDIS_NEVER_MS } from './import-file.ts'
-import type { ImportedEntry } from './import-file.ts'
+import { REDIS_NEVER_MS } from './import-entry.ts'
+import type { ImportedEntry, PlacedEntry } from './import-entry.ts'
 import { shortKey } from './left-out.ts'
 import type { LeftOut } from './left-out.ts'
 import { isWholeServer } from './redis-source.ts'
@@ -19,18 +20,14 @@ import type { RedisSource } from './redis-source.ts'
 const VALUES_BYTES_MAX = 4 * 1024 * 1024
 const KEYS_BYTES_MAX = 512 * 1024
 
-export async function* entriesInRedis(
-  context: CommandContext,
-  source: RedisSource,
-): AsyncGenerator<ImportedEntry, void> {
+export async function* entriesInRedis(context: CommandContext, source: RedisSource): AsyncGenerator<PlacedEntry, void> {
   const isWhole = isWholeServer(context)
   const pairs = source.pairs.filter(({ keyCount }) => !isWhole || keyCount !== 0)
   for (const pair of pairs) {
     const { db, keyCount, space } = pair
     if (pairs.length > 1) context.inform('Importing a database', { db, keys: keyCount })
-    const place = { space, db: db === STANDARD_DATABASE[space] ? undefined : db }
     for await (const keys of source.keysIn(pair)) {
-      for await (const entry of entriesOf(source, keys)) yield { ...entry, ...place }
+      for await (const entry of entriesOf(source, keys)) yield { ...entry, space, db }
     }
   }
 }
@@ -40,7 +37,7 @@ export async function* entriesOf(source: Source, keys: readonly Buffer[]): Async
   const { leftOut } = source
   const { collections, groups } = await sorted(source, keys)
   for (const group of groups) {
-    const readMs = Date.now()
+    const readMs = source.nowMs()
     for (const [key, value, left] of await askAbout(source, group, 'GET', 'PTTL')) {
       const ttlMs = Number(left)
       if (value instanceof Error)
@@ -106,8 +103,6 @@ async function sorted(
 const entryOf = (key: Buffer, ttlMs: number, readMs: number, leftOut: LeftOut): ImportedEntry => ({
   ...keyFields(key),
   value: '',
-  encoding: undefined,
-  ttlMs: ttlMs === REDIS_NEVER_MS ? undefined : Math.min(ttlMs, TTL_MS_MAX),
   expiresMs: ttlMs === REDIS_NEVER_MS ? undefined : readMs + Math.min(ttlMs, TTL_MS_MAX),
   location: `key ${JSON.stringify(shortKey(key))}`,
   linesBefore: 0,

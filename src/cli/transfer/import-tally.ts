@@ -1,24 +1,13 @@
 // Counts the keys that `import` stores. A key counts once, however often the input repeats it.
-import { decodeKey } from '../../contract/encoded-key.ts'
-import { STANDARD_DATABASE } from '../../contract/limits.ts'
-import type { Space } from '../../contract/limits.ts'
 import { entriesText } from '../output.ts'
-import { hasExpired } from './import-file.ts'
-import type { ImportedEntry } from './import-file.ts'
+import { idOfKey } from './import-entry.ts'
+import type { PlacedEntry } from './import-entry.ts'
+import type { Target } from './import-target.ts'
 import { KeyMarks } from './key-marks.ts'
-
-export type PlacedEntry = ImportedEntry & { readonly space: Space }
 
 const STORED = 1
 /** It was stored, but a later entry for it has expired. */
 const EXPIRED = 2
-
-/** The same for every encoding of a key. */
-export const nameOfKey = ({ key, keyEncoding }: Pick<ImportedEntry, 'key' | 'keyEncoding'>): string =>
-  decodeKey(key, keyEncoding ?? null)?.toString('latin1') ?? key
-
-export const idOfKey = (entry: Pick<PlacedEntry, 'db' | 'key' | 'keyEncoding' | 'space'>): string =>
-  `${entry.space} ${entry.db ?? STANDARD_DATABASE[entry.space]} ${nameOfKey(entry)}`
 
 const wasOrWere = (count: number): string => (count === 1 ? 'was' : 'were')
 
@@ -33,31 +22,33 @@ export class Tally {
   #expiredCount = 0
   #firstRepeat = ''
   readonly #marks: KeyMarks | undefined
+  readonly #target: Target
 
-  constructor({ mayRepeat }: { readonly mayRepeat: boolean }) {
+  constructor(target: Target, { mayRepeat }: { readonly mayRepeat: boolean }) {
+    this.#target = target
     this.#marks = mayRepeat ? new KeyMarks() : undefined
   }
 
   /**
-   * Counts a batch, in which the entries of each key are in order. `added` are those whose key did not exist before the batch. Returns
+   * Counts a batch, in which the entries of each key are in order. `existing` are those whose key existed before the batch. Returns
    * the expired entries whose key must be deleted, because it has the value of an earlier entry.
    */
   count(
     entries: readonly PlacedEntry[],
     stored: ReadonlySet<PlacedEntry>,
-    added: ReadonlySet<PlacedEntry>,
+    existing: ReadonlySet<PlacedEntry>,
   ): PlacedEntry[] {
     const expired = new Map<string, PlacedEntry>()
     for (const entry of entries) {
-      const id = idOfKey(entry)
+      const id = this.#marks === undefined ? '' : idOfKey(entry)
       if (stored.has(entry)) {
         const previous = this.#marks?.set(id, STORED) ?? 0
         if (previous === STORED) this.#repeat(entry)
         else this.keyCount += 1
         if (previous === EXPIRED) this.deletedCount -= 1
-        if (previous === 0 && !added.has(entry)) this.replacedCount += 1
+        if (previous === 0 && existing.has(entry)) this.replacedCount += 1
         expired.delete(id)
-      } else if (hasExpired(entry)) {
+      } else if (this.#target.hasExpired(entry)) {
         this.#expiredCount += 1
         if (this.#marks?.get(id) !== STORED) continue
         this.#marks.set(id, EXPIRED)

@@ -1,4 +1,4 @@
-// Counts what an export or import has not copied, by reason, with a few examples.
+// Counts what an import has not copied, by reason, with a few examples.
 import { escapeBytes } from '../../base/escaped-bytes.ts'
 
 const EXAMPLES_MAX = 3

@@ -9,9 +9,9 @@ import { integerFlag } from '../arguments.ts'
 import type { CommandContext } from '../command.ts'
 import { factsOf } from './collection-reader.ts'
 import type { Source, SourceReply } from './collection-reader.ts'
+import type { Target } from './import-target.ts'
 import { KeyMarks } from './key-marks.ts'
 import type { LeftOut } from './left-out.ts'
-import type { RedisDatabases } from '../actions/redis-databases.ts'
 
 export const KEYS_PER_PAGE = '1000'
 const NOTIFY = 'notify-keyspace-events'
@@ -40,16 +40,19 @@ function databaseIn(address: string): number | undefined {
 /** Connects to the address in the arguments for the duration of `work`. */
 export async function withRedisSource(
   context: CommandContext,
-  target: RedisDatabases,
+  target: Target,
   leftOut: LeftOut,
-  signal: AbortSignal,
   work: (source: RedisSource) => Promise<void>,
 ): Promise<void> {
   const [address = ''] = context.args
   // A connection begins in database 0, and the user may not be allowed to run SELECT.
-  const redis = await RedisClient.connect(address.replace(/\/0$/, ''), context.environment.REDISCLI_AUTH ?? '', signal)
+  const redis = await RedisClient.connect(
+    address.replace(/\/0$/, ''),
+    context.environment.REDISCLI_AUTH ?? '',
+    target.signal,
+  )
   try {
-    await work(await sourceOf(context, redis, leftOut, (db) => target.spaceOf(db, signal)))
+    await work(await sourceOf(context, redis, leftOut, target))
   } finally {
     redis.close()
   }
@@ -59,7 +62,7 @@ async function sourceOf(
   context: CommandContext,
   redis: RedisClient,
   leftOut: LeftOut,
-  spaceOf: (db: number) => Promise<Space | undefined>,
+  { databases, nowMs, signal }: Target,
 ) {
   const [address = '', ...prefixes] = context.args
   const warn = (text: string): void => context.output.complain({ text: `Warning: ${text}`, color: 'yellow' })
@@ -99,12 +102,13 @@ async function sourceOf(
     if (!isWhole) pairs.push({ from, keyCount, space, db: integerFlag(context, 'db') ?? STANDARD_DATABASE[space] })
     else if (from >= DATABASE_COUNT) leftOut.add('database_above_15', String(from))
     // The keys go where Redis clients will look for them.
-    else pairs.push({ from, keyCount, space: (await spaceOf(from)) ?? space, db: from })
+    else pairs.push({ from, keyCount, space: await databases.spaceOf(from, signal), db: from })
   }
   const select = ({ from }: DatabasePair) => redis.ask(canSelect ? [['SELECT', String(from)]] : [])
   return {
     ask,
     leftOut,
+    nowMs,
     pairs,
     isWanted,
     select,

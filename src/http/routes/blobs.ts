@@ -171,7 +171,8 @@ function mediaTypeField(fields: Fields, name: string): string | undefined {
 }
 
 function typeOfUpload({ req }: RequestContext, key: string): string {
-  return typeOfCopy(typeOfBody(req.headers, key), mediaTypeField(queryFields(req), 'content_type'))
+  const [sent, named] = [typeOfBody(req.headers, key), mediaTypeField(queryFields(req), 'content_type')]
+  return req.headers['content-encoding'] === undefined ? (named ?? sent) : typeOfCopy(sent, named)
 }
 
 /** Those that the form does not have can be in the query. */

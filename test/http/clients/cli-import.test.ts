@@ -18,8 +18,16 @@ beforeEach(async () => {
 const insic = (line: string, stdin: string | Uint8Array = ''): Promise<Ran> =>
   run(line.split(' '), environment, { stdin })
 
-test.each(['', '\n', '[]'])('the empty file %j causes a warning', async (text) => {
-  expect(await insic('import', text)).toMatchObject({ code: 0, stderr: expect.stringContaining('is empty') })
+test.each(['', '\n'])('the empty input %j is refused, because a failed export looks like that', async (text) => {
+  expect(await insic('import', text)).toMatchObject({ code: 1, stderr: expect.stringContaining('is empty') })
+})
+
+test.each(['[]', 'key,value\n'])('%j has no entries', async (text) => {
+  expect(await insic('import', text)).toEqual({ code: 0, stdout: 'Imported 0 entries.\n', stderr: '' })
+})
+
+test('the error for a file that cannot be imported does not say how to continue', async () => {
+  expect((await insic('import', '*2\r\n$6\r\nSELECT\r\n')).stderr).toMatch(/AOF file.*\nImported 0 entries\.\n$/)
 })
 
 const utf16be = (text: string): Buffer => Buffer.from(`\uFEFF${text}`, 'utf16le').swap16()
@@ -133,7 +141,7 @@ test.each([', {', '},\n{'])('an import of a formatted array can continue with --
   const text = `[{${entries.join(between === ', {' ? '}, {' : between)}}]`
   const { stderr } = await insic('import', text.replace('"k1090"', '5'))
   expect(stderr).toContain('Imported 1024 entries.')
-  const skip = /--skip \d+/.exec(stderr)?.[0] ?? ''
+  const skip = /--skip \d+/.exec(stderr)?.[0] ?? '--skip 0'
   expect((await insic(`import - ${skip}`, text)).stdout).toMatch(/^Imported (76|1100) entries/)
   expect((await insic('count *')).stdout).toBe('1100\n')
 })

@@ -56,7 +56,7 @@ test.each([
   expect(JSON.parse(stderr)).toEqual({
     error_type: 'INVALID_ARGUMENT',
     message: expect.stringMatching(message),
-    hint: 'Imported 0 entries. To continue, run the same command with --skip 0',
+    hint: 'Imported 0 entries.',
   })
 })
 
@@ -113,7 +113,7 @@ test('an import can be interrupted while no node responds', async () => {
   const options = { stdin: '{"key":"a","value":"b"}', interruption: AbortSignal.timeout(200) }
   expect(await run(['import'], ENVIRONMENT, options)).toMatchObject({
     code: 1,
-    stderr: 'Error: interrupted\nImported 0 entries. To continue, run the same command with --skip 0\n',
+    stderr: 'Error: interrupted\nImported 0 entries.\n',
   })
 })
 
@@ -137,6 +137,7 @@ test('a failed read of the TTLs of hash fields is not taken for a server without
     const source: Source = {
       ask: async (commands) => commands.map(([name]) => replies[String(name)] ?? -1),
       leftOut: new LeftOut(),
+      nowMs: Date.now,
     }
     for await (const [, parts] of readCollections(source, [{ key: Buffer.from('h'), type: 'hash' }]))
       for await (const { rows } of parts) return rows
@@ -151,6 +152,7 @@ test('without scripts, a small hash that keeps losing fields is still copied as 
   const source: Source = {
     ask: async (commands) => commands.map(([name]) => replies[String(name)] ?? new Error('NOPERM')),
     leftOut: new LeftOut(),
+    nowMs: Date.now,
   }
   const found: unknown[] = []
   for await (const [, parts] of readCollections(source, [{ key: Buffer.from('h'), type: 'hash' }]))
