@@ -142,7 +142,7 @@ export interface Submitted {
   readonly isWanted?: () => boolean
   /** Jobs from the same connection keep their order. */
   readonly connectionId: number
-  /** Called when the job has waited for a slow turn. Closes the connection if its client has given up. */
+  /** Called when the job has waited for a slow turn, or in an overload. Closes the connection if its client has given up. */
   readonly afterLongWait?: () => void
   /** Its client may have written newer values, so not even a repeated request may run it. */
   readonly isOutdated?: () => boolean

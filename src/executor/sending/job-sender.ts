@@ -192,8 +192,11 @@ export class JobSender {
   }
 
   /** Rejects the job otherwise. */
-  #isWanted({ caller, done, isOutdated, isWanted }: Waiting): boolean {
-    const isExpired = (caller.endsAtMs ?? Number.POSITIVE_INFINITY) <= this.#deps.clock.monotonicMs()
+  #isWanted({ afterLongWait, caller, done, isOutdated, isWanted }: Waiting): boolean {
+    const nowMs = this.#deps.clock.monotonicMs()
+    const isExpired = (caller.endsAtMs ?? Number.POSITIVE_INFINITY) <= nowMs
+    // During a stall, the tenant's queues let several windows of jobs through, and those wait here.
+    if (this.#deps.services.admission.deadlines.isOverloaded(caller.tenantId, nowMs)) afterLongWait?.()
     if (isOutdated?.() === true || isWanted?.() === false) done.reject(UNWANTED)
     else if (isExpired || caller.account?.hasEnded === true) done.reject(insiError('AUTHENTICATION_FAILED'))
     else return true

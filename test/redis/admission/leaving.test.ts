@@ -164,3 +164,37 @@ test('a complete upload is stored although its client has left', async () => {
   end()
   await eventually('it is stored', async () => (await call('blob/get', { key: 'f' })).status === 200 || undefined)
 })
+
+/** As if its queues had just dropped the requests of many clients that gave up. */
+async function overloadTenant(): Promise<void> {
+  const { admission, authenticator } = node.http.services
+  const { tenantId } = await authenticator.authenticate(token)
+  const nowMs = clock.monotonicMs()
+  const workOf = (isGone: boolean) => ({ sinceMs: nowMs - 2_000, client: { canBeRefused: false, isGone } })
+  while (!admission.deadlines.isOverloaded(tenantId, nowMs))
+    expect(admission.deadlines.isLate(tenantId, workOf(true), workOf(false), nowMs)).toBe(true)
+}
+
+const INCREMENT = ['HINCRBY', 'counts', 'runs', '1']
+
+test.each([
+  ['redis', false],
+  ['redis', true],
+  ['http', false],
+  ['http', true],
+] as const)('a job that waits for the executor is only dropped in an overload: %s, %s', async (door, isOverloaded) => {
+  const { end, held } = stallWrites(node.http, 'slow')
+  const first = command('HSET k f slow')
+  await until('the first job has begun', () => held.length > 0)
+  const socket = door === 'http' ? connect(node.http.port('public'), '127.0.0.1') : (await node.connect(token)).socket
+  socket.write(door === 'http' ? requestOf('pipeline', [INCREMENT]) : encoded(INCREMENT))
+  await roundTrips()
+  const patient = command('HSET patient f v')
+  await roundTrips()
+  clock.advance(600)
+  socket.destroy()
+  await roundTrips()
+  if (isOverloaded) await overloadTenant()
+  await end()
+  expect([await first, await patient, await command('EXISTS counts')]).toEqual([1, 1, isOverloaded ? 0 : 1])
+})
