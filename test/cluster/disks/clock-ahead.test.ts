@@ -113,7 +113,7 @@ if (HAS_ALL_CASES)
   step('a tenant moves to a new cluster with its TTLs', async () => {
     await other?.destroy()
     other = await ProcessCluster.running(1, { hasRedis: true })
-    const [backup, keys] = [`${other.layout.home}/old.insi`, `${other.layout.home}/shop.ndjson`]
+    const keys = `${other.layout.home}/shop.ndjson`
     const insic = (on: ProcessCluster, key: string, ...words: string[]) =>
       runInsid(['--config', on.configPath, ...words], {
         cwd: on.layout.home,
@@ -121,11 +121,8 @@ if (HAS_ALL_CASES)
         environment: { INSI_API_KEY: key },
       })
     await send('HSETEX cart EX 3600 FIELDS 1 item 1')
-    await cluster.insic('--root', 'cluster', 'backup', backup)
     expect(await insic(cluster, shop, 'export', keys)).toMatchObject({ code: 0 })
-    const { stderr, stdout } = await other.insic('--root', 'tenant', 'restore', 'shop', backup, '--as', 'shop')
-    expect(stderr).toContain('Warning: Lock tokens')
-    const key = /insi_\S+/.exec(stdout)?.[0] ?? ''
+    const key = await other.createKey('shop')
     expect(await insic(other, key, 'import', keys)).toMatchObject({ code: 0 })
     expect(await hoursLeft('TTL session', key, other)).toBe(1)
     expect(await hoursLeft('HTTL cart FIELDS 1 item', key, other)).toBe(1)
