@@ -54,7 +54,7 @@ export function renderCliDocs(): Promise<GeneratedFile> {
     ),
     'In config mode, these variables override the configuration, as they do for the server: `INSI_INSTANCE_SECRET`, `INSI_INSTANCE_SECRET_FILE`, `INSI_DEFAULT_LEADER`, `INSI_CLIENT_SKIP_VERIFY`, `INSI_SERVER_MUST_USE_TLS` and `INSI_TLS_CERT`. If the configuration has only one node, variables for its addresses also override it, such as `INSI_PUBLIC_BINDING`.',
     '## Flags',
-    'Put these flags before the command, or after its arguments. `redis`, `live` and `lock` accept them only before their arguments. Write `--name value` or `--name=value`. To turn off a boolean flag, write `--name=false`.',
+    'Put these flags before the command, or after its arguments. `redis`, `live` and `lock` accept them only before their arguments. Write `--name value` or `--name=value`. To turn off a boolean flag, write `--name=false`. A value that looks like a flag is refused, unless `--` comes before the arguments: `insic set -- options --verbose`.',
     flagTable(GLOBAL_FLAGS),
     '## Interactive shell',
     SHELL,

@@ -61,6 +61,8 @@ export interface CommandWords {
   /** The global flags after the command. */
   readonly globals: FlagValues
   readonly isHelp: boolean
+  /** The first argument before `--` that looks like a flag, without its value. */
+  readonly strayFlag?: string | undefined
 }
 
 /** Words that ask for help. */
@@ -68,7 +70,7 @@ export const HELP_WORDS: readonly string[] = ['-h', '-help', '--help']
 
 /**
  * Parses the words after a command's name. Its flags, global flags and `--help` are recognized right after the name and after the last
- * required argument. In between, every word is an argument, so any text can be a key or a value. `--` ends the flags.
+ * required argument. In between, every word is an argument. `--` ends the flags.
  * Throws FlagFailure if a flag is invalid.
  */
 export function parseCommandWords(command: CliCommand, words: readonly string[]): CommandWords {
@@ -89,6 +91,7 @@ function parseAround(command: CliCommand, specs: readonly FlagSpec[], words: rea
   const args: string[] = []
   let values: FlagValues = {}
   let rest = words
+  let strayFlag: string | undefined
   // Between the arguments, `--` is one itself, unless the words after it are exactly the missing ones.
   const areMissing = (others: readonly string[]): boolean =>
     args.length + others.length === requiredCount(command, values) &&
@@ -105,11 +108,20 @@ function parseAround(command: CliCommand, specs: readonly FlagSpec[], words: rea
     }
     if (mayBeOption && HELP_WORDS.includes(word)) return { args, flags: {}, globals: {}, isHelp: true }
     const option = mayBeOption ? readOption(specs, rest) : undefined
-    if (option === undefined) args.push(word)
-    else values = combined(specs, values, option.values)
+    if (option === undefined) {
+      args.push(word)
+      strayFlag ??= flagIn(command, word)
+    } else values = combined(specs, values, option.values)
     rest = option?.rest ?? others
   }
-  return { args, ...splitGlobals(command, values), isHelp: false }
+  return { args, ...splitGlobals(command, values), isHelp: false, strayFlag }
+}
+
+/** The flag that a word looks like, without its value: any name with two dashes, or a known one with one dash. */
+function flagIn({ flags = [] }: CliCommand, word: string): string | undefined {
+  const found = /^--?[a-z][a-z-]*(?==|$)/.exec(word)?.[0] ?? ''
+  const isKnown = HELP_WORDS.includes(found) || [...flags, ...GLOBAL_FLAGS].some(({ name }) => found === `-${name}`)
+  return isKnown || found.startsWith('--') ? found : undefined
 }
 
 /** The flag at the start of `words`, if there is one. `-5`, or `-o` with an unknown format, is an argument instead. */
@@ -145,24 +157,30 @@ const expectedArguments = (command: CliCommand, flags: FlagValues): readonly Arg
 const requiredCount = (command: CliCommand, flags: FlagValues): number =>
   expectedArguments(command, flags).filter(({ usage }) => usage.startsWith('<')).length
 
-/** Throws UsageFailure if the number of arguments is wrong. */
-export function requireCount(command: CliCommand, { args, flags }: CommandWords): void {
+/** Throws UsageFailure if the number of arguments is wrong, or if a flag would be stored in place of a missing one. */
+export function requireCount(command: CliCommand, { args, flags, strayFlag }: CommandWords): void {
   const isRepeated = command.args.some(({ usage }) => usage.endsWith('...]'))
   const countMax = isRepeated ? Infinity : expectedArguments(command, flags).length
-  if (args.length >= requiredCount(command, flags) && args.length <= countMax) return
+  const hasCount = args.length >= requiredCount(command, flags) && args.length <= countMax
+  // Repeated arguments belong to a Redis command or to another program.
+  const takesValue = !isRepeated && command.args.some(({ content }) => content === 'private')
+  if (hasCount && (strayFlag === undefined || !takesValue)) return
   const name = nameOf(command)
   const wanted =
     command.args.length === 0 ? `${name}: does not take arguments` : `${name}: requires ${argumentsText(command)}`
-  const hint = hintFor(command, args)
+  const hint = hasCount
+    ? `${strayFlag} looks like a flag. To use it as an argument, put -- before the arguments`
+    : hintFor(command, args)
   throw new UsageFailure(wanted, hint === undefined ? {} : { hint })
 }
 
 /** What is wrong with the first word that looks like a flag but was taken for an argument. */
 function hintFor(command: CliCommand, args: readonly string[]): string | undefined {
   const name = nameOf(command)
-  const isGlobal = (word: string): boolean =>
-    GLOBAL_FLAGS.some((flag) => word === `-${flag.name}` || word === `--${flag.name}`)
-  const misplaced = args.find(isGlobal)
+  const known = [...(command.flags ?? []), ...GLOBAL_FLAGS]
+  const misplaced = args
+    .map((word) => flagIn(command, word))
+    .find((word) => known.some((flag) => word === `-${flag.name}` || word === `--${flag.name}`))
   if (misplaced !== undefined) return `${misplaced} goes before or after the arguments, not between them`
   const unknown = args.find((word) => word.startsWith('--'))
   if (unknown === undefined) return undefined

@@ -1,4 +1,6 @@
 // Runs insic: passes its arguments, streams and signals to src/cli.
+import { isUtf8 } from 'node:buffer'
+import { readFileSync } from 'node:fs'
 import { addAbortSignal } from 'node:stream'
 import type { Terminal } from '../../cli/cli-process.ts'
 import { runCli } from '../../cli/main.ts'
@@ -10,6 +12,12 @@ import { shareLookups } from '../share-lookups.ts'
 export async function runInsic(words: readonly string[]): Promise<number> {
   const environment = processEnvironment()
   watchOutput()
+  if (words.some((word) => word.includes('\uFFFD')) && !hasTextArguments()) {
+    process.stderr.write(
+      'Error: an argument is not UTF-8. Pass such a value on stdin, and such a key with --key-encoding.\n',
+    )
+    return 1
+  }
   shareLookups()
   const code = await runCli(words, {
     terminal: terminal(),
@@ -31,6 +39,15 @@ export async function runInsic(words: readonly string[]): Promise<number> {
   // A lookup that is no longer needed would delay the exit, and with it the stop of a pod.
   if (isLookingUp()) process.stdout.write('', () => process.stderr.write('', () => exit(code)))
   return code
+}
+
+/** Node.js replaces invalid bytes in arguments with U+FFFD. Only Linux shows whether it has done that. */
+function hasTextArguments(): boolean {
+  try {
+    return isUtf8(readFileSync('/proc/self/cmdline'))
+  } catch {
+    return false
+  }
 }
 
 function terminal(): Terminal | undefined {

@@ -35,7 +35,7 @@ export const DATA_EXAMPLES: readonly CommandExample[] = [
     json: { keys: [] },
   },
   { words: ['set', 'k', 'v'], sent: ['set', { key: 'k', value: 'v' }], ...OK },
-  { words: ['set', 'k', '--help'], sent: ['set', { key: 'k', value: '--help' }], ...OK },
+  { words: ['set', '--', 'k', '--ttl=1s'], sent: ['set', { key: 'k', value: '--ttl=1s' }], ...OK },
   { words: ['set', 'k', '--', '-v'], sent: ['set', { key: 'k', value: '-v' }], ...OK },
   { words: ['set', 'k', '--', '--help'], sent: ['set', { key: 'k', value: '--help' }], ...OK },
   { words: ['set', 'k', '--'], sent: ['set', { key: 'k', value: '--' }], ...OK },
