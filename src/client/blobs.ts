@@ -4,8 +4,9 @@ import { BLOBS, BLOB_WATCH_FRAME, FILE_SIZE_HEADER } from '../contract/blob-rout
 import { LINK_TOKEN_TYPE, SIGNED_TOKEN } from '../contract/key-shapes.ts'
 import type { OutputOf } from '../contract/route.ts'
 import { PING } from '../contract/tenant-routes.ts'
-import { ClientError, requireArgument, requireKnown } from './errors.ts'
-import { listKeys } from './key-pages.ts'
+import { ClientError, requireArgument, requireKnown, requireWellFormed } from './errors.ts'
+import { parseJson } from './exact-json.ts'
+import { listKeys, pageOrAll } from './key-pages.ts'
 import type { KeysPage } from './key-pages.ts'
 import { addUpGroups, orMissing, requireKey } from './key-values.ts'
 import type { KeyGroup } from './key-values.ts'
@@ -39,6 +40,8 @@ interface CopyOptions extends MoveOptions, FileHeaders {
   /** The media type. Default: that of the original. */
   readonly contentType?: string | undefined
 }
+
+type FilesPage = OutputOf<typeof BLOBS.entries>
 
 const HEADERS = ['contentDisposition', 'cacheControl', 'contentLanguage'] as const
 
@@ -96,6 +99,7 @@ export class Blobs extends Resource {
     options: { readonly expiresIn?: number; readonly download?: boolean; readonly filename?: string } = {},
   ): Promise<string> {
     requireKey(key)
+    requireWellFormed('key', key)
     requireKnown(options, ['expiresIn', 'download', 'filename'])
     const { expiresIn, ...asked } = withoutAbsent(options)
     const { http } = this
@@ -202,10 +206,19 @@ export class Blobs extends Resource {
     )
   }
 
-  /** Returns one page of `limit` files (100 by default) with their size, type and upload time. For the next, set `after` to `next`. */
-  async entries(prefix: string, page: Omit<KeysPage, 'offset'> = {}): Promise<OutputOf<typeof BLOBS.entries>> {
-    const { after, limit, ...options } = checked(page, 'after', 'limit')
-    return this.http.ask(BLOBS.entries, { prefix, after, limit }, options)
+  /**
+   * Lists files with their size, type and upload time. In a `for await` loop, it yields all of them, or the first `limit`. With `await`, it
+   * returns one page of `limit` files, 100 by default. For the next one, set `after` to `next`.
+   */
+  entries(
+    prefix: string,
+    page: Omit<KeysPage, 'offset'> = {},
+  ): AsyncIterable<FilesPage['blobs'][number]> & Promise<FilesPage> {
+    const read = async (one: typeof page): Promise<FilesPage> => {
+      const { after, limit, ...options } = checked(one, 'after', 'limit')
+      return this.http.ask(BLOBS.entries, { prefix, after, limit }, options)
+    }
+    return pageOrAll(read, page, ({ blobs }) => blobs)
   }
 
   /** Watches uploads and deletions of files with a prefix, like the `watch` of values. To start with the existing files, list them afterward. */
@@ -224,7 +237,7 @@ const BINARY = 'application/octet-stream'
 const FILE_PROPERTIES = ['byteLength', 'getReader', 'stream', Symbol.asyncIterator]
 
 function bodyOf(content: FileContent, givenSize: number | string | null = null): FileBody | StreamBody {
-  if (typeof content === 'string') return new Blob([content])
+  if (typeof content === 'string') return new Blob([requireWellFormed('the content', content)])
   if (content instanceof Blob) return content
   // JavaScript programs pass on the text of a Content-Length.
   const size = givenSize === null ? null : Number(givenSize)
@@ -264,12 +277,19 @@ export class StoredFile implements AsyncIterable<Uint8Array> {
     return new Response(this.stream, { headers: { 'content-type': this.type } }).blob()
   }
 
+  /** NOT_TEXT if the file is not UTF-8. The error's `cause` then contains the bytes. */
   async text(): Promise<string> {
-    return new Response(this.stream).text()
+    const bytes = new Uint8Array(await new Response(this.stream).arrayBuffer())
+    try {
+      return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)
+    } catch (error) {
+      throw error instanceof TypeError ? new ClientError('NOT_TEXT', 'the file is not text', {}, bytes) : error
+    }
   }
 
+  /** Integers beyond 2^53 are bigints. INEXACT_NUMBER. */
   async json<Of = unknown>(): Promise<Of> {
-    return JSON.parse(await this.text()) as Of
+    return parseJson((await this.text()).replace(/^\uFEFF/, '')) as Of
   }
 
   /** Yields the content in pieces. Leaving the loop ends the download. */

@@ -1,5 +1,5 @@
 // Values that are not text. The API encodes them as base64.
-import { ClientError, requireArgument } from './errors.ts'
+import { ClientError, requireArgument, requireWellFormed } from './errors.ts'
 
 export type Value = string | Uint8Array
 
@@ -43,7 +43,7 @@ type EncodedFields<Name extends string> = { readonly [_ in Name]: string } & { r
 const ARGUMENTS_MAX = 8192
 
 export function base64Of(value: Value): string {
-  const bytes = typeof value === 'string' ? new TextEncoder().encode(value) : value
+  const bytes = typeof value === 'string' ? new TextEncoder().encode(requireWellFormed('the text', value)) : value
   let text = ''
   for (let at = 0; at < bytes.length; at += ARGUMENTS_MAX)
     text += Reflect.apply(String.fromCharCode, null, bytes.subarray(at, at + ARGUMENTS_MAX))

@@ -23,7 +23,7 @@ export type { ConnectedClient, HotKey, LongCollection, SlowCommand, SlowGroup } 
 export type { ExportOptions } from './export.ts'
 export type { KeysPage } from './key-pages.ts'
 export type { KeyScope, KeyValueStore } from './key-values.ts'
-export type { JsonEntry, JsonStore, JsonView } from './json-store.ts'
+export type { JsonEntry, JsonStore, JsonView, UpdateOptions } from './json-store.ts'
 export type { Blobs, FileContent, UploadOptions, StoredFile } from './blobs.ts'
 export type { FileBody } from './transport/transport.ts'
 export type { RedisCommand, RedisOptions, RedisReply } from './redis.ts'

@@ -1,22 +1,37 @@
 // The values of a store as JSON, so that applications do not have to convert them. Others see the same keys, with the JSON as text.
 // A hash is read as an object.
+import { delay } from '../base/clock.ts'
 import type { CollectionType } from '../contract/collection-types.ts'
-import { ClientError } from './errors.ts'
-import { HASHES_PER_REQUEST } from './hash-reader.ts'
-import type { HashOptions, HashReader } from './hash-reader.ts'
+import type { StoreRoutes } from '../contract/key-value-routes.ts'
+import type { Space } from '../contract/limits.ts'
+import type { InputOf } from '../contract/route.ts'
+import { TRANSACTIONS } from '../contract/transaction-routes.ts'
+import { textOf } from './bytes.ts'
+import { ClientError, requireArgument, withProperty } from './errors.ts'
+import { editJson, jsonOf, parseJson } from './exact-json.ts'
+import { HASHES_PER_REQUEST, HashReader } from './hash-reader.ts'
+import type { HashOptions } from './hash-reader.ts'
 import type { LiveView } from './live.ts'
-import { withoutAbsent } from './options.ts'
-import type { ReadOptions } from './options.ts'
+import { checked, withoutAbsent } from './options.ts'
+import type { CallOptions, ReadOptions } from './options.ts'
 import { wholeEntry } from './stored-entry.ts'
-import type { CasChange, EntriesOptions, EntriesPage, StoredEntry, StoredValue, WriteOptions } from './stored-entry.ts'
+import type {
+  CasChange,
+  EntriesOptions,
+  EntriesPage,
+  ReplaceOptions,
+  StoredEntry,
+  StoredValue,
+} from './stored-entry.ts'
+import type { HttpClient } from './transport/http.ts'
 import type { ResumingOptions } from './transport/resuming-stream.ts'
 
 /** The part of a KeyValueStore that is needed. */
 interface TextStore {
   get(key: string, options?: ReadOptions): Promise<string | undefined>
   getEntry(key: string, options?: ReadOptions): Promise<StoredValue | undefined>
-  set(key: string, value: string, options?: WriteOptions): Promise<number>
-  cas(key: string, change: CasChange, options?: WriteOptions): Promise<number>
+  set(key: string, value: string, options?: ReplaceOptions): Promise<number>
+  cas(key: string, change: CasChange, options?: ReplaceOptions): Promise<number>
   entries(prefix: string, options?: EntriesOptions): AsyncIterable<StoredEntry> & Promise<EntriesPage>
   live(prefix: string, options?: ResumingOptions): AsyncGenerator<LiveView, void>
 }
@@ -24,6 +39,9 @@ interface TextStore {
 /** A key with its value. Text that is not JSON stays text. */
 export interface JsonEntry<Of> {
   readonly key: string
+  /** Only in `live`, if the key is not text. */
+  readonly keyEncoding?: 'base64'
+  /** In `entries` and `live`, using this property throws if `get` would reject with NOT_TEXT or INEXACT_NUMBER. */
   readonly value: Of
   /** Only for collections. The value of a hash is an object with its fields. That of the others is `{ type }`, without their members. */
   readonly type?: CollectionType
@@ -36,13 +54,30 @@ export interface JsonView<Of> {
   readonly entries: ReadonlyMap<string, JsonEntry<Of>>
 }
 
+type Scope = Pick<InputOf<StoreRoutes['count']>, 'db' | 'keyEncoding'>
+
+export interface UpdateOptions extends CallOptions {
+  /** The TTL if this creates the key. An existing key keeps its expiration. */
+  readonly ttlMs?: number | undefined
+}
+
+/**
+ * Integers beyond 2^53 are bigints, and reading another number that JavaScript would round is the error INEXACT_NUMBER. Writing what JSON
+ * cannot represent, such as NaN, a Map or bytes, is the error INVALID_ARGUMENT.
+ */
 export class JsonStore {
   readonly #store: TextStore
   readonly #hashes: HashReader
+  readonly #http: HttpClient
+  readonly #space: Space
+  readonly #scope: Scope
 
-  constructor(store: TextStore, hashes: HashReader) {
+  constructor(store: TextStore, http: HttpClient, space: Space, scope: Scope) {
     this.#store = store
-    this.#hashes = hashes
+    this.#hashes = new HashReader(http, space, scope)
+    this.#http = http
+    this.#space = space
+    this.#scope = scope
   }
 
   /** Returns the value, or undefined if the key does not exist. WRONG_TYPE for a collection that is not a hash. */
@@ -66,17 +101,56 @@ export class JsonStore {
       if (listed !== undefined && typeof hash === 'object') return entryOf<Of>(listed, hash)
       found = await this.#store.getEntry(key, options)
     }
-    return found && entryOf<Of>(found)
+    // Copying it throws if the value cannot be used.
+    return found && { ...entryOf<Of>(found) }
   }
 
   /** Creates or replaces a value. */
-  async set(key: string, value: unknown, options?: WriteOptions): Promise<number> {
-    return this.#store.set(key, JSON.stringify(value), options)
+  async set(key: string, value: unknown, options?: ReplaceOptions): Promise<number> {
+    return this.#store.set(key, jsonOf(value), options)
   }
 
   /** Replaces a value unless it has changed since `revision`. With 0, creates it. REVISION_MISMATCH. */
-  async cas(key: string, revision: number, value: unknown, options?: WriteOptions): Promise<number> {
-    return this.#store.cas(key, { revision, newValue: JSON.stringify(value) }, options)
+  async cas(key: string, revision: number, value: unknown, options?: ReplaceOptions): Promise<number> {
+    return this.#store.cas(key, { revision, newValue: jsonOf(value) }, options)
+  }
+
+  /**
+   * Replaces a value with what `change` returns for it, and returns that. `change` gets undefined if the key does not exist, and can throw
+   * to change nothing. If another write comes first, `change` is called again with the new value. After the client's `totalTimeoutMs`, that
+   * is the error REVISION_MISMATCH. The key keeps its expiration, and other numbers keep their digits. NOT_JSON, WRONG_TYPE.
+   */
+  async update<Of>(
+    key: string,
+    change: (value: Of | undefined) => Of | Promise<Of>,
+    options: UpdateOptions = {},
+  ): Promise<Of> {
+    const { ttlMs, ...call } = checked(options, 'ttlMs')
+    requireArgument(typeof change === 'function', 'the change must be a function')
+    const [http, space, { db, keyEncoding }] = [this.#http, this.#space, this.#scope]
+    const target = { op: 'cas', space, db, key, key_encoding: keyEncoding } as const
+    const deadlineMs = http.clock.monotonicMs() + http.totalTimeoutMs
+    for (let round = 1; ; round++) {
+      const found = await this.#store.getEntry(key, { ...call, consistency: 'linearizable' })
+      const { value, write } = found === undefined ? { value: undefined, write: jsonOf } : editable(textOf(found))
+      const changed = await change(value as Of | undefined)
+      requireArgument(changed !== undefined, 'the function must return the new value')
+      // Without `keep_ttl`, this also works during an upgrade. A value cannot get a TTL without getting another revision.
+      const keepsTtl = found !== undefined && (found.expiresAt !== null || space === 'cache')
+      const ttl = keepsTtl ? { keep_ttl: true } : { ttl_ms: found === undefined ? ttlMs : undefined }
+      const operation = { ...target, ...ttl, revision: found?.revision ?? 0, new_value: write(changed) }
+      try {
+        // A node that does not know `keep_ttl` refuses it in a txn, but would ignore it in a request to `cas`.
+        await http.ask(TRANSACTIONS.txn, { then: [operation] } as unknown as InputOf<typeof TRANSACTIONS.txn>, call)
+        return changed
+      } catch (error) {
+        // Only this error proves that nothing was written.
+        if (!(error instanceof ClientError) || error.code !== 'REVISION_MISMATCH') throw error
+        const pauseMs = http.pauseMs(round, undefined)
+        if (http.clock.monotonicMs() + pauseMs >= deadlineMs) throw error
+        await delay(http.clock, pauseMs, call.signal)
+      }
+    }
   }
 
   /** Yields all entries with a prefix in byte order, or the first `limit`. */
@@ -150,15 +224,27 @@ function nullForCollection(error: unknown): null {
   throw error
 }
 
-function entryOf<Of>({ expiresAt, key, revision, type, value }: StoredEntry, hash?: object): JsonEntry<Of> {
-  if (type === undefined || type === 'string') return { key, value: parse(value) as Of, revision, expiresAt }
-  return { key, value: (hash ?? { type }) as Of, type, revision, expiresAt }
+function entryOf<Of>(stored: StoredEntry & Pick<JsonEntry<Of>, 'keyEncoding'>, hash?: object): JsonEntry<Of> {
+  const { expiresAt, key, keyEncoding, revision, type } = stored
+  const entry = { key, ...(keyEncoding && { keyEncoding }), revision, expiresAt }
+  if (type === undefined || type === 'string') return withProperty(entry, 'value', () => parse(textOf(stored)) as Of)
+  return { ...entry, value: (hash ?? { type }) as Of, type }
 }
 
 function parse(text: string): unknown {
   try {
-    return JSON.parse(text)
-  } catch {
-    return text
+    return parseJson(text)
+  } catch (error) {
+    if (error instanceof SyntaxError) return text
+    throw error
+  }
+}
+
+/** Other text would get quotes. */
+function editable(text: string): ReturnType<typeof editJson> {
+  try {
+    return editJson(text)
+  } catch (error) {
+    throw error instanceof SyntaxError ? new ClientError('NOT_JSON', 'the value is not JSON') : error
   }
 }

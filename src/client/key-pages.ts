@@ -32,6 +32,36 @@ export async function listKeys(read: ReadPage, page: KeysPage): Promise<readonly
   return all
 }
 
+/** The first page for `await`, and the items of all pages, or the first `limit`, for a loop. `complete` can replace or drop an item. */
+export function pageOrAll<
+  Options extends Omit<KeysPage, 'offset'>,
+  Page extends { readonly next: string | null },
+  Item,
+>(
+  read: (options: Options) => Promise<Page>,
+  options: Options,
+  itemsOf: (page: Page) => readonly Item[],
+  complete: (item: Item) => Item | Promise<Item | undefined> = (item) => item,
+): AsyncIterable<Item> & Promise<Page> {
+  const first = read(options)
+  // A loop can start later, and gets the error then.
+  first.catch(() => {})
+  async function* all(): AsyncGenerator<Item, void> {
+    let page = await first
+    let rest = options.limit || Infinity
+    for (;;) {
+      for (const listed of itemsOf(page)) {
+        const item = await complete(listed)
+        if (item !== undefined) yield item
+      }
+      rest -= itemsOf(page).length
+      if (page.next === null || rest <= 0) return
+      page = await read({ ...options, after: page.next, limit: Math.min(rest, ITERATE_LIMIT_MAX) })
+    }
+  }
+  return Object.assign(first, { [Symbol.asyncIterator]: all })
+}
+
 /** Whether the server may have ended a page early because of its size. A character has at most three bytes per UTF-16 code unit. */
 function mayBeCut(page: readonly string[]): boolean {
   return page.reduce((sum, key) => sum + key.length * 3, 0) >= ITERATE_PAGE_BYTES_MAX

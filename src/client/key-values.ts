@@ -2,14 +2,13 @@
 import { InsiError } from '../base/errors.ts'
 import { CACHE, WATCH_FRAME } from '../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
-import { ITERATE_LIMIT_MAX, REVISION_MAX } from '../contract/limits.ts'
+import { REVISION_MAX } from '../contract/limits.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
 import { bytesOf, textOf, valueFields } from './bytes.ts'
 import type { EncodedValue, Value } from './bytes.ts'
 import { requireArgument, requireKnown } from './errors.ts'
-import { HashReader } from './hash-reader.ts'
 import { JsonStore } from './json-store.ts'
-import { keyPages, listKeys } from './key-pages.ts'
+import { keyPages, listKeys, pageOrAll } from './key-pages.ts'
 import type { KeysPage } from './key-pages.ts'
 import { liveView } from './live.ts'
 import type { LiveView } from './live.ts'
@@ -193,9 +192,6 @@ export class KeyValueStore extends Resource {
       const fields = { ...this.scope, prefix, after, limit, previewBytes, previewFields, reverse }
       return this.http.ask(this.#routes.entries, fields, others)
     }
-    const first = read(page)
-    // A loop can start later, and gets the error then.
-    first.catch(() => {})
     const {
       after: _after,
       limit: _limit,
@@ -204,25 +200,9 @@ export class KeyValueStore extends Resource {
       previewFields: _fields,
       ...reading
     } = withoutAbsent(page)
-    const whole = (key: string) => wholeEntry(this, key, reading)
-    async function* all(): AsyncGenerator<StoredEntry, void> {
-      let rest = page.limit || Infinity
-      let next: string | null
-      for (
-        let list = await first;
-        ;
-        list = await read({ ...page, after: next, limit: Math.min(rest, ITERATE_LIMIT_MAX) })
-      ) {
-        for (const listed of list.entries) {
-          const entry = listed.type === 'string' && preview === undefined ? await whole(listed.key) : listed
-          if (entry !== undefined) yield entry
-        }
-        next = list.next
-        rest -= list.entries.length
-        if (next === null || rest <= 0) return
-      }
-    }
-    return Object.assign(first, { [Symbol.asyncIterator]: all })
+    const complete = (listed: StoredEntry) =>
+      listed.type === 'string' && preview === undefined ? wholeEntry(this, listed.key, reading) : listed
+    return pageOrAll(read, page, ({ entries }) => entries, complete)
   }
 
   /**
@@ -263,7 +243,7 @@ export class KeyValueStore extends Resource {
 
   /** The same store with JSON instead of text: `get<Poll>(key)` and `set(key, poll)`. */
   get json(): JsonStore {
-    return new JsonStore(this, new HashReader(this.http, this.#routes === CACHE ? 'cache' : 'value', this.scope))
+    return new JsonStore(this, this.http, this.#routes === CACHE ? 'cache' : 'value', this.scope)
   }
 }
 

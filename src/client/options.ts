@@ -169,12 +169,15 @@ export const REDIRECTS_MAX = 5
 export const ENDPOINT_COOLDOWN_MS = 5_000
 
 /**
- * Example: `new InsiClient(optionsFromEnvironment(process.env))`. Reads INSI_ENDPOINTS_LIST (comma-separated URLs, each used for both
+ * Example: `new InsiClient(optionsFromEnvironment(process.env))`. Reads INSI_URL (comma-separated URLs, each used for both
  * listeners) and INSI_API_KEY, or else the path in INSI_TOKEN_FILE. Throws INVALID_ARGUMENT if the URLs or both others are missing.
  */
 export function optionsFromEnvironment(environment: Readonly<Record<string, string | undefined>>): ClientOptions {
-  const urls = (environment.INSI_ENDPOINTS_LIST ?? '').split(',').flatMap((text) => text.trim() || [])
-  requireArgument(urls.length > 0, 'INSI_ENDPOINTS_LIST is not set')
+  // The former name comes first, because INSI_URL may be set for another program.
+  const urls = (environment.INSI_ENDPOINTS_LIST || environment.INSI_URL || '')
+    .split(',')
+    .flatMap((text) => text.trim() || [])
+  requireArgument(urls.length > 0, 'INSI_URL is not set')
   const { INSI_API_KEY: key, INSI_TOKEN_FILE: file = '' } = environment
   requireArgument(Boolean(key || file), 'INSI_API_KEY is not set')
   const apiKey = key || tokenFile(file)

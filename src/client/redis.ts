@@ -2,6 +2,7 @@
 import { LONE_SELECT_REPLY, REDIS } from '../contract/redis-routes.ts'
 import { base64Of, bytesOf } from './bytes.ts'
 import { ClientError, isErrorReply, requireFinite } from './errors.ts'
+import { isUnsafeInteger } from './exact-json.ts'
 import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
 import type { Authorized, HttpClient } from './transport/http.ts'
@@ -11,7 +12,7 @@ import { READ_COMMANDS } from './transport/read-commands.ts'
 const TEXT_CHARS_MAX = 256 * 1024
 
 /** The name of a command, and its arguments. */
-export type RedisCommand = readonly (string | number | Uint8Array)[]
+export type RedisCommand = readonly (string | number | bigint | Uint8Array)[]
 
 /** A reply as in version 2 of the protocol. Strings that are not text are bytes, and integers beyond 2^53 are strings. */
 export type RedisReply = null | number | string | Uint8Array | RedisReply[]
@@ -26,12 +27,13 @@ export interface RedisOptions extends CallOptions {
 }
 
 /** A command as the API takes it. */
-export const wordsOf = (args: RedisCommand): unknown[] =>
-  args.map((one) =>
-    one instanceof Uint8Array || (typeof one === 'string' && one.length > TEXT_CHARS_MAX && one.isWellFormed())
-      ? { base64: base64Of(one) }
-      : requireFinite('an argument', one),
-  )
+export const wordsOf = (args: RedisCommand): unknown[] => args.map(wordOf)
+
+function wordOf(one: RedisCommand[number]): unknown {
+  if (typeof one === 'bigint' || (typeof one === 'number' && isUnsafeInteger(one))) return String(BigInt(one))
+  const isLong = typeof one === 'string' && one.length > TEXT_CHARS_MAX
+  return isLong || one instanceof Uint8Array ? { base64: base64Of(one) } : requireFinite('an argument', one)
+}
 
 /** Returns a reply or an error for each command. */
 export async function runRedis(

@@ -1,6 +1,8 @@
 // Shows events live, and publishes them.
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { dataJsonOf } from '../client/events.ts'
 import type { InsiEvent } from '../client/events.ts'
+import { parseVerbatim } from '../client/exact-json.ts'
 import { open, useView } from './address.ts'
 import { isJson, nameText } from './format.ts'
 import { ActionForm, Button, Empty, Filter, Formatted, Problem, Snippets, useInterval } from './parts.tsx'
@@ -95,7 +97,8 @@ function useEvents(topic: string | null, withStored: boolean, isPaused: boolean)
   return shown
 }
 
-function EventRow({ event: { data, emittedAt, gap, plainTopic, text } }: { readonly event: InsiEvent }) {
+function EventRow({ event }: { readonly event: InsiEvent }) {
+  const { emittedAt, gap, plainTopic } = event
   if (gap !== undefined) {
     const isStart = gap.missedAfter === 0
     return <li class="dim">{isStart ? 'Earlier events are no longer stored.' : 'Some events were missed here.'}</li>
@@ -105,24 +108,16 @@ function EventRow({ event: { data, emittedAt, gap, plainTopic, text } }: { reado
       <time dateTime={emittedAt}>{new Date(emittedAt).toLocaleTimeString()}</time>
       <strong>{nameText(plainTopic)}</strong>
       <code>
-        <Formatted text={typeof data === 'string' ? JSON.stringify(data) : text} isShort />
+        <Formatted text={dataJsonOf(event)} isShort />
       </code>
     </li>
-  )
-}
-
-/** Keeps all digits of numbers, if the browser can. */
-function exactJson(text: string): unknown {
-  const { rawJSON } = JSON as { readonly rawJSON?: (text: string) => unknown }
-  return JSON.parse(text, (_name, value: unknown, context?: { readonly source: string }) =>
-    typeof value === 'number' && rawJSON && context ? rawJSON(context.source) : value,
   )
 }
 
 function Publish() {
   const publish = async (field: (name: string) => string): Promise<void> => {
     const text = field('data')
-    await insi.events.publish(field('topic'), isJson(text) ? exactJson(text) : text)
+    await insi.events.publish(field('topic'), isJson(text) ? parseVerbatim(text) : text)
   }
   return (
     <ActionForm label="Publish" class="bar" action={publish}>

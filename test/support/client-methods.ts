@@ -44,7 +44,7 @@ export const METHODS: Readonly<Record<string, Method>> = {
   connect: [({ apiKey, exports, key, options, url }) => exports.connect(url, apiKey, options).values.get(key), '1'],
   bytesOf: [({ exports }) => [...exports.bytesOf({ value: '/w==', encoding: 'base64' })], [255]],
   optionsFromEnvironment: [
-    ({ exports, url }) => exports.optionsFromEnvironment({ INSI_ENDPOINTS_LIST: url, INSI_API_KEY: 'k' }).apiKey,
+    ({ exports, url }) => exports.optionsFromEnvironment({ INSI_URL: url, INSI_API_KEY: 'k' }).apiKey,
     'k',
   ],
   tokenFile: [
@@ -150,6 +150,7 @@ export const METHODS: Readonly<Record<string, Method>> = {
   'JsonStore.getEntry': [async ({ insi, key, options }) => (await insi.values.json.getEntry(key, options))?.value, 1],
   'JsonStore.set': [({ insi, key, options }) => isNumber(insi.values.json.set(key, {}, options)), true],
   'JsonStore.cas': [({ insi, key, options }) => isNumber(insi.values.json.cas(`${key}.new`, 0, {}, options)), true],
+  'JsonStore.update': [({ insi, key, options }) => insi.values.json.update<number>(key, (n = 0) => n + 1, options), 2],
   'JsonStore.entries': [
     async ({ insi, key, options }) => (await first(insi.values.json.entries(key, options)))?.value,
     1,

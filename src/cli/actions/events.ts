@@ -1,14 +1,19 @@
 // publish, subscribe, purge, shake.
-import { Events } from '../../client/events.ts'
+import { InsiError } from '../../base/errors.ts'
+import { Events, dataJsonOf } from '../../client/events.ts'
+import { numberOf, parseVerbatim, rawTextOf } from '../../client/exact-json.ts'
+import { PURGED_CODE, STREAM_ENDS } from '../../contract/stream-ends.ts'
 import { integerFlag } from '../arguments.ts'
-import { argument, invalidArgument, succeed } from '../command.ts'
+import { CommandFailure, argument, invalidArgument, succeed } from '../command.ts'
 import type { CommandContext } from '../command.ts'
-import { exactNumber, parseExactJson } from '../exact-json.ts'
+import { valueArgument } from '../file-input.ts'
 import { timeText } from '../output.ts'
 import type { Line } from '../output.ts'
 
 export async function publish(context: CommandContext): Promise<void> {
-  await new Events(context.http()).publish(argument(context, 0), parseData(argument(context, 1)))
+  const data = await valueArgument(context, 1)
+  if (typeof data !== 'string') throw invalidArgument('the data is not UTF-8. Encode it, for example with base64')
+  await new Events(context.http()).publish(argument(context, 0), parseData(data))
   succeed(context)
 }
 
@@ -24,7 +29,6 @@ export async function subscribe(context: CommandContext): Promise<void> {
     // Scripts rely on the command ending with the connection.
     reconnectForMs: 0,
     since: integerFlag(context, 'since'),
-    reviver: isTable && !output.isTerminal ? undefined : exactNumber,
   })
   if (isForPeople) output.print({ text: `Waiting for events on ${topic}. Ctrl-C ends this.`, color: 'bright-green' })
   else if (isTable) output.print({ text: 'Successfully connected to event stream.', color: 'bright-green' })
@@ -35,13 +39,11 @@ export async function subscribe(context: CommandContext): Promise<void> {
       else output.complain(JSON.stringify({ gap }))
       continue
     }
-    const { data, emittedAt, id, plainTopic: emittedTo, text } = event
+    const { emittedAt, id, plainTopic: emittedTo } = event
+    const data = parseVerbatim(dataJsonOf(event))
     if (isForPeople) output.print(`${timeText(new Date(emittedAt))}  ${emittedTo}  ${JSON.stringify(data)}`)
     // Scripts expect this text, and Go's format.
-    else if (isTable)
-      output.print(
-        `Received event on topic '${emittedTo}': Data=${isLongInteger(data, text) ? text : renderEventData(data)}`,
-      )
+    else if (isTable) output.print(`Received event on topic '${emittedTo}': Data=${renderEventData(data)}`)
     else output.print(JSON.stringify({ topic: emittedTo, data, emitted_at: emittedAt, id }))
   }
   // The value for --since to continue from here.
@@ -51,6 +53,12 @@ export async function subscribe(context: CommandContext): Promise<void> {
     output.log('INFO', 'Subscription cancelled gracefully.', resume)
   } else {
     const { code, reason } = await subscription.ended
+    // Scripts expect 0 after a purge, a shake or a shutdown.
+    if (code !== PURGED_CODE && reason !== STREAM_ENDS.stopping.reason) {
+      const message = `the subscription was lost: ${reason || 'the connection has ended'}`
+      const lines = [`Error: ${message}`, `To continue from here, add --since ${resume.since}`]
+      throw new CommandFailure(lines, { cause: new InsiError('CONNECTION_LOST', message) })
+    }
     output.log('INFO', 'Subscription process finished.', { code, ...(reason === '' ? {} : { reason }), ...resume })
   }
 }
@@ -79,15 +87,12 @@ function showClosed(context: CommandContext, count: number, texts: { some: strin
 /** Parses the text as JSON. If it is not JSON, returns the text itself. Numbers keep all their digits. */
 function parseData(text: string): unknown {
   try {
-    return parseExactJson(text)
+    return parseVerbatim(text)
   } catch (error) {
     if (error instanceof SyntaxError) return text
     throw invalidArgument('the data is nested too deeply')
   }
 }
-
-/** Go's format would drop some of its digits. */
-const isLongInteger = (data: unknown, text: string): boolean => !Number.isSafeInteger(data) && /^-?\d+$/.test(text)
 
 const EXPONENT_FROM = 6
 const EXPONENT_BELOW = -4
@@ -96,6 +101,12 @@ const EXPONENT_BELOW = -4
 export function renderEventData(data: unknown): string {
   if (data === null || data === undefined) return '<nil>'
   if (typeof data === 'number') return renderNumber(data)
+  const source = rawTextOf(data)
+  if (source !== undefined) {
+    const value = numberOf(source)
+    // Go's format would drop digits of the others.
+    return typeof value === 'number' ? renderNumber(value) : source
+  }
   if (Array.isArray(data)) return `[${data.map(renderEventData).join(' ')}]`
   if (typeof data === 'object') {
     const members = Object.entries(data).sort(([left], [right]) => (left < right ? -1 : 1))

@@ -2,13 +2,13 @@
 import { text as joined } from 'node:stream/consumers'
 import { messageOf } from '../../base/errors.ts'
 import { ClientError } from '../../client/errors.ts'
+import { parseVerbatim } from '../../client/exact-json.ts'
 import type { OperationResult } from '../../client/transactions.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
 import type { InputOf } from '../../contract/route.ts'
 import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
 import { invalidArgument, EXIT } from '../command.ts'
 import type { CommandContext } from '../command.ts'
-import { parseExactJson } from '../exact-json.ts'
 import { STDIO, fileName, readAs } from '../file-input.ts'
 import type { Line } from '../output.ts'
 import { row } from '../row.ts'
@@ -82,7 +82,7 @@ async function readInput(context: CommandContext): Promise<{ text: string; name:
 
 function parse(text: string, name: string): unknown {
   try {
-    return parseExactJson(text)
+    return parseVerbatim(text)
   } catch {
     throw invalidArgument(`${name} is not JSON: ${syntaxErrorIn(text)}`)
   }

@@ -9,7 +9,7 @@ import type { Run } from '../command.ts'
 import { parseGlobalFlags } from '../command-line.ts'
 import { GROUPS } from '../commands.ts'
 import { findContext } from '../contexts.ts'
-import { parseExactJson } from '../exact-json.ts'
+import { parseVerbatim } from '../../client/exact-json.ts'
 import { COLOR_END, COLOR_CODES } from '../output.ts'
 import type { Sink } from '../output.ts'
 import { History } from './history.ts'
@@ -230,7 +230,7 @@ function highlighted(text: string, isColored: boolean): string {
   if (json === '') return text
   let shown: string
   try {
-    shown = JSON.stringify(parseExactJson(json), null, before === '' ? 2 : 0)
+    shown = JSON.stringify(parseVerbatim(json), null, before === '' ? 2 : 0)
   } catch {
     return text
   }

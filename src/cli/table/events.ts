@@ -13,17 +13,23 @@ const SINCE = flag(
 export const EVENT_COMMANDS = commandsOf('key', {
   publish: {
     summary: 'Publish an event.',
-    args: [TOPIC, parameter('<data>', 'JSON. Anything else is sent as a string.', { content: 'private' })],
+    args: [
+      TOPIC,
+      parameter('<data>', 'JSON. Anything else is sent as a string. Use - to read it from stdin.', {
+        content: 'private',
+      }),
+    ],
     examples: {
       [`insic publish orders '{"id":7}'`]: 'sends an object',
       'insic publish orders hello': 'sends the string "hello"',
+      'insic publish orders - < order.json': 'sends stdin',
     },
     load: async () => (await import('../actions/events.ts')).publish,
   },
   subscribe: {
     summary: 'Print events as they arrive, one per line.',
     details:
-      'Runs until you press Ctrl-C or the connection ends, and then exits with 0. The last message on stderr shows the event ID to pass to --since, and the WebSocket close code (1006 if the connection was lost). If events are no longer available, a message on stderr says which ones were missed. With -o json, each event includes its ID.',
+      'Exits with 0 after Ctrl-C, a purge, a shake or the shutdown of its node, and with 1 if the subscription is lost in another way. The last message on stderr shows the event ID to pass to --since. If events are no longer available, a message on stderr says which ones were missed. With -o json, each event includes its ID.',
     args: [
       parameter(
         '<topic>',

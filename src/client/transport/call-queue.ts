@@ -4,8 +4,9 @@ import { EVENTS } from '../../contract/event-routes.ts'
 import { CACHE, VALUES } from '../../contract/key-value-routes.ts'
 import type { Route, OutputOf } from '../../contract/route.ts'
 import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
-import { requireFinite, ClientError } from '../errors.ts'
+import { ClientError } from '../errors.ts'
 import type { ErrorFacts } from '../errors.ts'
+import { jsonOf } from '../exact-json.ts'
 import type { CallOptions } from '../options.ts'
 import { Slots } from './endpoints.ts'
 import { isNodeSpecific } from './retry.ts'
@@ -106,7 +107,7 @@ export function operationOf(
   const isOperation = op !== 'getdel' && meta === undefined && (op !== 'delete' || fields['revision'] === undefined)
   // Until an upgrade is confirmed, `keep_ttl` is refused, and the other calls of its batch would fail with it.
   const isPossible = canShare && isOperation && fields['keep_ttl'] === undefined
-  const text = isPossible ? JSON.stringify({ ...operation, ...fields }, requireFinite) : ''
+  const text = isPossible ? jsonOf({ ...operation, ...fields }) : ''
   return {
     target: `${key as string}\0${space ?? op === 'publish'}${db as string}`,
     batchRoute: op === 'publish' ? EVENT_WRITES : op === 'get' ? reads : writes,

@@ -18,11 +18,7 @@ export interface StreamSource<Frame> {
   readonly request: StreamRequest
   /** Returns undefined for frames to ignore. */
   readonly shape: { fromWire(json: unknown, text: string): Frame | undefined }
-  /** For JSON.parse. */
-  readonly reviver?: Reviver | undefined
 }
-
-export type Reviver = NonNullable<Parameters<typeof JSON.parse>[1]>
 
 interface StreamMessage<Frame> {
   /** Null if the message does not change the position. */
@@ -106,9 +102,9 @@ export function isRenewal(http: HttpClient, { code }: StreamEnd): boolean {
   return code === ACCESS_ENDED_CODE && typeof http.apiKey === 'function'
 }
 
-function frameOf<Frame>(data: string, { reviver, shape }: Omit<StreamSource<Frame>, 'request'>): Frame | undefined {
+function frameOf<Frame>(data: string, { shape }: Omit<StreamSource<Frame>, 'request'>): Frame | undefined {
   try {
-    return shape.fromWire(JSON.parse(data, reviver), data)
+    return shape.fromWire(JSON.parse(data), data)
   } catch (error) {
     throw new ClientError('UNEXPECTED_ANSWER', `a message does not match the API: ${messageOf(error)}`, {}, error)
   }

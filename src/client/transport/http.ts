@@ -113,6 +113,11 @@ export class HttpClient {
     return this.#clock
   }
 
+  /** @internal How long after its start a call can still be retried. */
+  get totalTimeoutMs(): number {
+    return this.#options.totalTimeoutMs ?? TOTAL_TIMEOUT_MS_DEFAULT
+  }
+
   /**
    * Sends a request to `route` and returns its output. If `isConclusive` returns false for an output, the client also asks the other
    * endpoints, and returns that output only if none has a better one. A write is repeated even if its outcome is unknown, but applied only
@@ -283,7 +288,7 @@ export class HttpClient {
     isConclusive: (value: Value) => boolean = () => true,
   ): Promise<Value> {
     const { signal, waitForReady = false } = options
-    const totalTimeoutMs = waitForReady ? Infinity : (this.#options.totalTimeoutMs ?? TOTAL_TIMEOUT_MS_DEFAULT)
+    const totalTimeoutMs = waitForReady ? Infinity : this.totalTimeoutMs
     let deadlineMs = this.#clock.monotonicMs() + totalTimeoutMs
     const patientUntilMs = this.#clock.monotonicMs() + Math.min(options[PATIENCE] ?? 0, this.#patienceMsMax)
     for (let round = 1; ; round++) {

@@ -1,7 +1,8 @@
 // Turns the input of a call into an HTTP request.
 import { methodOf, programNameOf } from '../../contract/route.ts'
 import type { Consistency, InputOf, Route } from '../../contract/route.ts'
-import { requireArgument, requireFinite, requireKnown } from '../errors.ts'
+import { requireFinite, requireKnown, requireWellFormed } from '../errors.ts'
+import { jsonOf } from '../exact-json.ts'
 import { URL_CHARS_MAX } from '../options.ts'
 import { endpointUrl } from './endpoints.ts'
 import type { ParsedEndpoint } from './endpoints.ts'
@@ -36,18 +37,17 @@ export function buildRequest(
   const url = endpointUrl(endpoint, route)
   const all = route.kind === 'read' && consistency !== undefined ? { ...fields, consistency } : fields
   const method = methodOf(route)
-  if (method !== 'GET' && method !== 'PUT') return { method, url, body: JSON.stringify(all, requireFinite) }
+  if (method !== 'GET' && method !== 'PUT') return { method, url, body: jsonOf(all) }
   const withQuery = new URL(url)
   for (const [name, value] of Object.entries(all)) {
     if (value === undefined || value === null) continue
     for (const one of Array.isArray(value) ? value : [value]) {
       const text = typeof one === 'string' ? one : JSON.stringify(one)
-      requireArgument(text.isWellFormed(), `${name} contains a lone surrogate`)
-      withQuery.searchParams.append(name, text)
+      withQuery.searchParams.append(name, requireWellFormed(name, text))
     }
   }
   // Some proxies reject long URLs. Every read also accepts its fields in a body.
   if (withQuery.href.length > URL_CHARS_MAX && route.stream !== true && method === 'GET')
-    return { method: 'POST', url, body: JSON.stringify(all) }
+    return { method: 'POST', url, body: jsonOf(all) }
   return { method, url: withQuery, body: undefined }
 }

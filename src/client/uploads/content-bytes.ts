@@ -1,5 +1,5 @@
 // Reads the bytes of what an application uploads, whatever its declared type says.
-import { ClientError } from '../errors.ts'
+import { ClientError, requireWellFormed } from '../errors.ts'
 
 /** The memory of any buffer or view, even from another realm. Throws INVALID_ARGUMENT for anything else. */
 function viewOf(value: unknown): Uint8Array {
@@ -25,14 +25,15 @@ const isByteArray = (chunk: unknown): chunk is number[] =>
 /** Copy each chunk before you read the next one, because the stream may use its buffer again. */
 export async function* bytesIn(chunks: AsyncIterable<unknown>): AsyncGenerator<Uint8Array> {
   const encoder = new TextEncoder()
+  const encode = (text: string): Uint8Array => encoder.encode(requireWellFormed('the content', text))
   // Text can be split between the two halves of a character.
   let half = ''
   for await (const chunk of chunks) {
     const isText = typeof chunk === 'string'
     const text = isText ? half + chunk : half
     half = isText && /[\ud800-\udbff]/.test(text.slice(-1)) ? text.slice(-1) : ''
-    if (text !== half) yield encoder.encode(text.slice(0, text.length - half.length))
+    if (text !== half) yield encode(text.slice(0, text.length - half.length))
     if (!isText) yield isByteArray(chunk) ? Uint8Array.from(chunk) : viewOf(chunk)
   }
-  if (half !== '') yield encoder.encode(half)
+  if (half !== '') yield encode(half)
 }

@@ -43,7 +43,8 @@ export function useLive(
     throw new TypeError('useLive keeps only the newest result, so XREAD would lose entries. Use XREVRANGE with COUNT')
   }
   // Each command has its own state, so no render can show the result of an earlier one.
-  const store = useMemo(() => storeOf(insi, command, options), [insi, JSON.stringify([command, options])])
+  const id = JSON.stringify([command?.map((word) => (typeof word === 'bigint' ? String(word) : word)), options])
+  const store = useMemo(() => storeOf(insi, command, options), [insi, id])
   return useSyncExternalStore(store.subscribe, store.state, () => WAITING)
 }
 

@@ -419,10 +419,10 @@ describe('deeply nested data', () => {
   test('that was stored before there was a limit does not end a subscription', async () => {
     const insi = new InsiClient({ endpoints: [{ publicUrl: `http://127.0.0.1:${node.port('public')}` }], apiKey: key })
     const caller = await node.services.authenticator.authenticate(key)
-    const live = await insi.events.subscribe('deep', { reviver: (_name, value: unknown) => value })
+    const live = await insi.events.subscribe('deep')
     const id = await node.services.events.publish(caller, { topic: 'deep', data: Buffer.from(nested(3_500)) })
     await publish('deep', 'next')
-    const replayed = await insi.events.subscribe('deep', { since: 0, reviver: (_name, value: unknown) => value })
+    const replayed = await insi.events.subscribe('deep', { since: 0 })
     for (const subscription of [live, replayed]) {
       const events = subscription[Symbol.asyncIterator]()
       expect((await events.next()).value).toMatchObject({ gap: { missedAfter: id - 1, missedThrough: id } })

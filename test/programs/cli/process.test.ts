@@ -10,6 +10,7 @@ import { text as streamText } from 'node:stream/consumers'
 import { must } from '../../../src/base/assert.ts'
 import { delay, systemClock } from '../../../src/base/clock.ts'
 import { BATCH_COMMANDS_MAX } from '../../../src/contract/limits.ts'
+import { STREAM_ENDS } from '../../../src/contract/stream-ends.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ScriptedServer, json } from '../../unit/client/scripted-server.ts'
 import { accept } from '../../unit/client/scripted-stream.ts'
@@ -166,6 +167,35 @@ test('a subscription closed by the server exits with 0, even if the process was 
   started.stream.close({ code: 1001, reason: 'purged' })
   started.child.kill('SIGCONT')
   expect(await started.ended).toBe(0)
+})
+
+test.each([
+  ['its node stops', 0, STREAM_ENDS.stopping],
+  ['it is too slow', 1, STREAM_ENDS.tooSlow],
+  ['its API key is deleted', 1, STREAM_ENDS.keyDeleted],
+  ['its connection breaks', 1, undefined],
+])('if %s, a subscription exits with %d, and says where to continue', async (_name, code, end) => {
+  const started = await streaming('subscribe', 'orders')
+  started.stream.send(8, frame('last'))
+  await eventually('the event is printed', () => started.stdout.includes('last') || undefined)
+  if (end === undefined) started.stream.drop()
+  else started.stream.close(end)
+  expect([await started.ended, started.stderr]).toEqual([code, expect.stringMatching(/since[ =]8\n$/)])
+})
+
+test('an argument that is not UTF-8 is refused, but U+FFFD is not', async () => {
+  server.requests.length = 0
+  server.script = () => json({})
+  const env = { ...PROGRAM_ENVIRONMENT, INSI_PUBLIC_ADDRESS: server.address, INSI_API_KEY: 'insi_key' }
+  const shell = spawn('/bin/sh', ['-c', String.raw`"$0" "$1" set k "$(printf '\377')"`, process.execPath, INSIC], {
+    env,
+  })
+  expect(await Promise.all([once(shell, 'close'), streamText(shell.stderr)])).toEqual([
+    [1, null],
+    expect.stringContaining('not UTF-8'),
+  ])
+  expect(await start(['set', 'k', '\uFFFD']).ended).toBe(0)
+  expect(server.requests.map(({ body }) => body)).toEqual([{ key: 'k', value: '\uFFFD' }])
 })
 
 test('a subscription to a pattern prints the topic of each event', async () => {

@@ -78,7 +78,7 @@ export const CONTENTS: Readonly<Record<string, Case>> = {
   'a file that reuses its buffer': [() => ({ size: 8, stream: reusing, slice: () => {} }), TEXT],
   'a file that is longer than its size': [() => ({ size: 7, stream: reusing, slice: () => {} }), REFUSED],
   'text that is split within a character': [() => each('a\ud83d', '', '\ude00\ud83d', '\ude00'), 'a😀😀'],
-  'text with half a character': [() => each('\ud83d', Uint8Array.of(97), '\ud83d'), '\ufffda\ufffd'],
+  'text with half a character': [() => each('\ud83d', Uint8Array.of(97), '\ud83d'), REFUSED],
 }
 
 /** Replaces a file. Returns the code of the error, if any, and what the file contains afterward. */

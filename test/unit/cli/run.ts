@@ -31,6 +31,8 @@ export async function run(
     readonly isTerminal?: boolean
     /** Stdout is a terminal with this width. */
     readonly columns?: number
+    /** Called with all of stdout so far. */
+    readonly onStdout?: (stdout: string) => void
     /** Stderr is a terminal with this listener. */
     readonly watch?: (stderr: string) => void
   } = {},
@@ -39,7 +41,10 @@ export async function run(
   let stderr = ''
   const code = await (options.program ?? runCli)(words, {
     stdout: {
-      write: (text) => (stdout += decoded(text)),
+      write: (text) => {
+        stdout += decoded(text)
+        options.onStdout?.(stdout)
+      },
       isTTY: options.isColored ?? options.isTerminal ?? options.columns !== undefined,
       ...(options.columns === undefined ? {} : { columns: options.columns }),
     },

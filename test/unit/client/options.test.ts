@@ -83,8 +83,8 @@ test('options can be read from environment variables', () => {
     endpoints: [{ publicUrl: 'https://a:1' }, { publicUrl: 'https://b:2' }],
     apiKey: 'insi_k',
   })
-  expect(() => optionsFromEnvironment({ INSI_API_KEY: 'insi_k' })).toThrow('INSI_ENDPOINTS_LIST is not set')
-  expect(() => optionsFromEnvironment({ INSI_ENDPOINTS_LIST: 'https://a:1' })).toThrow('INSI_API_KEY is not set')
+  expect(() => optionsFromEnvironment({ INSI_API_KEY: 'insi_k' })).toThrow('INSI_URL is not set')
+  expect(() => optionsFromEnvironment({ INSI_URL: 'https://a:1' })).toThrow('INSI_API_KEY is not set')
 })
 
 test.each([Number.NaN, Infinity])(
