@@ -1,10 +1,8 @@
 // Other databases and keys that are not text, over HTTP and with insic.
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import path from 'node:path'
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient, KeyValueStore } from '../../src/client/index.ts'
 import { API_PREFIX } from '../../src/contract/route.ts'
+import { parseExport } from '../support/exports.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import { run } from '../unit/cli/run.ts'
 
@@ -168,40 +166,23 @@ test('insic reaches a key that is not text', async () => {
   })
 })
 
-test.each([[[]], [['cache']]])(
-  'insic %j export has all databases, can continue anywhere, and can be imported',
-  async (space) => {
-    const storeOf = (client: InsiClient): KeyValueStore => (space.length === 0 ? client.values : client.cache)
-    await Promise.all([undefined, 2, 15].map((db) => fill(storeOf(insi), db)))
-    const { stdout } = await insic(token, [...space, 'export'])
-    const lines = stdout.split(/(?<=\n)/)
-    expect(lines).toHaveLength(27)
-    expect(JSON.parse(lines[26] ?? '')).toMatchObject({ key: '/w==', key_encoding: 'base64', db: 15 })
-    const folder = await mkdtemp(path.join(tmpdir(), 'insic-'))
-    const file = path.join(folder, 'export')
-    for (const count of [1, 3, 9, 10, 17, 27]) {
-      await writeFile(file, lines.slice(0, count).join(''))
-      await insic(token, [...space, 'export', file, '--resume'])
-      expect(await readFile(file, 'utf8')).toBe(stdout)
-    }
-    await rm(folder, { recursive: true })
-    const after = ['--after', 'b\\x00', '--key-encoding', 'escaped', '--after-db', '2']
-    expect((await insic(token, [...space, 'export', ...after])).stdout).toBe(lines.slice(15).join(''))
+test.each([[[]], [['cache']]])('insic %j export has all databases, and can be imported', async (space) => {
+  const storeOf = (client: InsiClient): KeyValueStore => (space.length === 0 ? client.values : client.cache)
+  await Promise.all([undefined, 2, 15].map((db) => fill(storeOf(insi), db)))
+  const { stdout } = await insic(token, [...space, 'export'])
+  const { lines } = parseExport(stdout)
+  expect(lines).toHaveLength(27)
+  expect(lines[26]).toMatchObject({ key: '/w==', key_encoding: 'base64', db: 15 })
 
-    const other = await node.createKey()
-    expect((await insic(other, [...space, 'import'], stdout)).stdout).toBe('Imported 27 entries.\n')
-    await insic(
-      other,
-      [...space, 'import', '--db', '7'],
-      (await insic(token, [...space, 'export', '--db', '2'])).stdout,
-    )
-    const copy = storeOf(root.withKey(other))
-    for (const [db, source] of [
-      [undefined, 'standard'],
-      [15, 15],
-      [7, 2],
-    ] as const) {
-      expect(await copy.in({ db, ...ESCAPED }).getMany(KEYS)).toEqual(KEYS.map((key) => `${source} ${key}`))
-    }
-  },
-)
+  const other = await node.createKey()
+  expect((await insic(other, [...space, 'import'], stdout)).stdout).toBe('Imported 27 entries.\n')
+  await insic(other, [...space, 'import', '--db', '7'], (await insic(token, [...space, 'export', '--db', '2'])).stdout)
+  const copy = storeOf(root.withKey(other))
+  for (const [db, source] of [
+    [undefined, 'standard'],
+    [15, 15],
+    [7, 2],
+  ] as const) {
+    expect(await copy.in({ db, ...ESCAPED }).getMany(KEYS)).toEqual(KEYS.map((key) => `${source} ${key}`))
+  }
+})

@@ -69,7 +69,7 @@ export const METHODS: Readonly<Record<string, Method>> = {
   'InsiClient.export': [
     async ({ insi, key, options }) => {
       let text = ''
-      for await (const chunk of insi.export({ keys: [key], ...(options as object) }))
+      for await (const chunk of insi.export({ ...(options as object), keys: [key] }))
         text += new TextDecoder().decode(chunk)
       return text.includes('"entries":2,"files":1')
     },

@@ -1022,6 +1022,10 @@ insi-client:
       argument 1: RedisCommand
       argument 2: as LiveOptions
       returns: 'AsyncGenerator<[Rest] extends [never] ? Result : Named, void, any>'
+    export:
+      required arguments: '0'
+      argument 1: as ExportOptions
+      returns: AsyncGenerator<Uint8Array<ArrayBufferLike>, void, any>
     refreshToken:
       required arguments: '0'
       argument 1:
@@ -1315,6 +1319,17 @@ insi-client:
           silentNodes: readonly string[]
   ActivityOptions:
     limit?: number
+    signal?: AbortSignal
+    timeoutMs?: number
+  ExportOptions:
+    prefixes?: readonly string[]
+    keys?: readonly string[]
+    spaces?:
+      ReadonlyArray of: as Space
+    db?: number
+    keyEncoding?:
+      - base64
+      - escaped
     signal?: AbortSignal
     timeoutMs?: number
   KeyValueStore:

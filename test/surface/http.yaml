@@ -1561,6 +1561,31 @@ routes:
       - DISK_LIMIT_EXCEEDED
       - MEMORY_LIMIT_EXCEEDED
       - EVENTS_LIMIT_EXCEEDED
+  export:
+    path: /db/api/v1/export
+    methods:
+      - GET
+      - POST
+    listener: public
+    API key: any
+    permissions: read
+    required fields: nothing
+    fields:
+      prefix: string
+      key: string
+      spaces: string
+      db: integer
+      key_encoding:
+        - base64
+        - escaped
+    status: '200'
+    response: not JSON
+    errors:
+      - VALUE_LOST
+      - BLOB_UNAVAILABLE
+      - DISK_FULL
+      - NODE_STOPPING
+      - NODE_QUARANTINED
   redis.command:
     path: /
     methods:

@@ -136,9 +136,7 @@ insic:
         - '[file]'
       flags:
         --prefix: text
-        --resume: no value
-        --after: text
-        --after-db: integer
+        --spaces: text
         --db: integer
         --key-encoding: text
     import:
@@ -264,9 +262,7 @@ insic:
         - '[file]'
       flags:
         --prefix: text
-        --resume: no value
-        --after: text
-        --after-db: integer
+        --spaces: text
         --db: integer
         --key-encoding: text
     cache import:

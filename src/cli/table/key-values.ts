@@ -27,7 +27,14 @@ const CACHE_DB = flag('--db <n>', 'The database. Default: 1. Redis clients only 
   type: 'integer',
 })
 const KEY_ENCODING = flag('--key-encoding <name>', 'For keys that are not text: escaped, as in a\\xff, or base64.')
-const EXPORTED_PREFIX = flag('--prefix <text>', 'Only keys with this prefix.')
+const exportFlags = (spaces: string) => [
+  flag('--prefix <text>', 'Only keys with this prefix.'),
+  flag(
+    '--spaces <list>',
+    `The kinds of data, separated by commas: value, cache, \`blob\` (files). Default: ${spaces}.`,
+    { isList: true },
+  ),
+]
 /** Nearly all commands have both. */
 const SCOPE = [DB, KEY_ENCODING]
 
@@ -213,12 +220,7 @@ const VALUES = {
     args: [
       parameter('[file]', 'The file to create or replace. Writes to stdout if omitted or -.', { content: 'path' }),
     ],
-    flags: [
-      EXPORTED_PREFIX,
-      flag('--spaces <list>', 'Only these kinds of data, separated by commas: value, cache, `blob` (files).', {
-        isList: true,
-      }),
-    ],
+    flags: exportFlags('all'),
     scope: [flag('--db <n>', 'Only this database, and no files. Default: all.', { type: 'integer' }), KEY_ENCODING],
     isPatient: true,
     examples: {
@@ -302,7 +304,7 @@ const CACHE = {
     examples: { 'iterate prefix session:': 'the first 100' },
   },
   ...others,
-  export: { ...others.export, summary: 'Save the cache as it is at one moment.', flags: [EXPORTED_PREFIX] },
+  export: { ...others.export, summary: 'Save the cache as it is at one moment.', flags: exportFlags('cache') },
 }
 
 export const VALUE_COMMANDS = storeCommands('', VALUES, async (name) =>

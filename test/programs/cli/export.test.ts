@@ -1,11 +1,16 @@
 // insic export and import: nothing is lost or changed on the way, even if they are interrupted.
-import { mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { API_PREFIX } from '../../../src/contract/route.ts'
+import { eventually } from '../../support/eventually.ts'
+import { parseExport } from '../../support/exports.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { runInsic } from '../../support/insic-process.ts'
-import { PROGRAM_ENVIRONMENT } from '../../support/programs.ts'
+import { INSIC, PROGRAM_ENVIRONMENT } from '../../support/programs.ts'
+import { ScriptedServer } from '../../unit/client/scripted-server.ts'
 
 let node: HttpNode
 let folder: string
@@ -50,23 +55,23 @@ test.each(['', 'cache '])('everything that insic %sexport writes can be imported
   expect(await insic(source, `${space}export ${file}`)).toBe(`Exported 3 entries to ${file}.\n`)
   expect(await insic(target, `${space}import ${file}`)).toBe('Imported 3 entries.\n')
   if (space === '') expect(await entriesOf(target)).toEqual(await entriesOf(source))
-  expect(await insic(target, `${space}export`)).toMatch(
-    /^{"key":"binary","value":"\/wAK","encoding":"base64"}\n{"key":"session","value":"","expires_at":".*"}\n{"key":"text",.*}\n$/,
-  )
+  expect(parseExport(await insic(target, `${space}export`)).lines).toMatchObject([
+    { key: 'binary', value: '/wAK', encoding: 'base64' },
+    { key: 'session', value: '', expires_at: expect.any(String) },
+    { key: 'text', value: 'zwei\nZeilen "ü"' },
+  ])
 })
 
-test('an interrupted export continues after the last complete line', async () => {
-  await insic(source, 'import', linesOf(3000))
-  await insic(source, `export ${file}`)
-  const whole = await readFile(file, 'utf8')
-  expect(whole).toBe(linesOf(3000))
-  for (const length of [0, 10, 50_001]) {
-    await truncate(file, length)
-    await insic(source, `export ${file} --resume`)
-    expect((await readFile(file, 'utf8')) === whole).toBe(true)
-  }
-  await expect(insic(source, `export ${file}`)).rejects.toThrow('add --resume')
-  expect(await insic(source, 'export --prefix k029 --after k02998')).toBe('{"key":"k02999","value":"2999"}\n')
+test.each(['SIGINT', 'SIGTERM'] as const)('an export that gets %s leaves only the previous one', async (signal) => {
+  await writeFile(file, 'previous')
+  const server = await ScriptedServer.start(() => (response) => void response.writeHead(200).write('{"insi_export":'))
+  const env = { ...PROGRAM_ENVIRONMENT, INSI_PUBLIC_ADDRESS: server.address, INSI_API_KEY: source }
+  const child = spawn(process.execPath, [INSIC, 'export', file], { env, stdio: 'ignore' })
+  await eventually('it has begun', async () => (await readdir(folder)).length > 1 || undefined)
+  child.kill(signal)
+  expect((await once(child, 'exit'))[0]).not.toBe(0)
+  expect([await readdir(folder), await readFile(file, 'utf8')]).toEqual([['app.ndjson'], 'previous'])
+  await server.stop()
 })
 
 test('a failed import says how to continue, and then does', async () => {

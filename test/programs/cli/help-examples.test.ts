@@ -57,7 +57,6 @@ test.each(TRIED)('the examples of insic %s work', async (name) => {
   }
   const lines = Object.keys(command?.examples ?? {})
   expect(lines.length).toBeGreaterThan(0)
-  if (name.endsWith('export')) await rm(path.join(folder, 'app.ndjson'), { force: true })
   for (const line of lines) {
     const ownLine = line.replace('redis://localhost', `redis://127.0.0.1:${redisPort}`)
     const running = promisify(execFile)('sh', ['-ec', ownLine], { cwd: folder, env })
