@@ -47,6 +47,10 @@ beforeEach(() => fill(['FLUSHALL'], ['SELECT', 0]))
 const insic = (key: string, line: string, stdin = ''): Promise<Ran> =>
   run(line.split(' '), { INSI_API_KEY: key, INSI_PUBLIC_ADDRESS: `127.0.0.1:${node.http.port('public')}` }, { stdin })
 
+/** Without the first and the last one. */
+const exportedLines = async (key: string): Promise<string[]> =>
+  (await insic(key, 'export')).stdout.split('\n').slice(1, -2)
+
 async function fill(...commands: Word[][]): Promise<void> {
   expect((await valkey.sendAll(commands)).filter((reply) => reply instanceof Error)).toEqual([])
 }
@@ -135,7 +139,7 @@ test('all types in three databases are the same after an import, an export and a
   expect(imported.stderr).toMatch(/db=0 keys=10\n.*db=1 keys=10\n.*db=5 keys=10\n/)
   for (const store of ['', 'cache ']) {
     const { code, stderr, stdout } = await insic(first, `${store}export`)
-    expect([code, stderr]).toEqual([0, store === '' ? expect.stringContaining('insic cache export') : ''])
+    expect([code, stderr]).toEqual([0, ''])
     // The second import must not add anything.
     for (let round = 0; round < 2; round++)
       expect(await insic(second, `${store}import`, stdout)).toMatchObject({ code: 0, stderr: '' })
@@ -165,7 +169,7 @@ test('an address with a number copies that database, and names the others', asyn
     stderr:
       'Warning: Database 2 is copied into database 0. Add --db 2 to keep its number.\nWarning: Only database 2 is imported. These databases also have keys: 0, 20.\n',
   })
-  expect((await insic(key, 'export')).stdout).toBe('{"key":"list","type":"list","members":[["2"]]}\n')
+  expect(await exportedLines(key)).toEqual(['{"key":"list","db":0,"type":"list","members":[["2"]]}'])
 })
 
 test('whatever cannot be copied is listed, and leaves nothing behind', async () => {
@@ -322,7 +326,7 @@ test('a comparison finds each kind of difference, and changes nothing', async ()
   await fill(
     ...commandsIn('MSET a 2 d 1; EXPIRE b 9000; DEL c; RPOPLPUSH l l; ZADD z -inf a; HSET h a 2; XGROUP SETID x g $'),
   )
-  const before = await insic(key, 'export')
+  const before = await exportedLines(key)
   const { code, stdout } = await insic(key, `-o json import ${address} --compare`)
   const differences = {
     different_value: { count: 5 },
@@ -332,7 +336,7 @@ test('a comparison finds each kind of difference, and changes nothing', async ()
   }
   expect([code, JSON.parse(stdout)]).toMatchObject([1, { differences }])
   expect((await insic(key, `import ${address} --compare --extra delete`)).stderr).toContain('changes nothing')
-  expect(await insic(key, 'export')).toEqual(before)
+  expect(await exportedLines(key)).toEqual(before)
 })
 
 test('only keys with the prefix in the same store are deleted, and none if the source seems to be wrong', async () => {
