@@ -127,6 +127,8 @@ insi-client:
     REDIRECT_REFUSED: string
     INVALID_ARGUMENT: string
     NOT_TEXT: string
+    NOT_JSON: string
+    INEXACT_NUMBER: string
     CLIENT_CLOSED: string
     LOCK_LOST: string
   new ClientError:
@@ -164,12 +166,14 @@ insi-client:
       - DISK_FULL
       - DISK_LIMIT_EXCEEDED
       - ENTITY_AMBIGUOUS
+      - ENTITY_EXISTS
       - ENTITY_NOT_DECLARED
       - ENTITY_NOT_FOUND
       - ENTITY_RESTORED
       - EVENTS_LIMIT_EXCEEDED
       - EXPIRED_DATA_LEFT
       - FLUSH_PROTECTED
+      - GENERATION_CHANGED
       - HEADERS_TOO_LARGE
       - IDEMPOTENCY_KEY_EXPIRED
       - IDEMPOTENCY_KEY_REUSED
@@ -177,6 +181,7 @@ insi-client:
       - IDEMPOTENCY_KEY_UNSUPPORTED
       - IDENTITY_CORRUPT
       - IDENTITY_MISMATCH
+      - INEXACT_NUMBER
       - INTEGER_OVERFLOW
       - INTERNAL
       - INVALID_ARGUMENT
@@ -214,6 +219,7 @@ insi-client:
       - NODE_QUARANTINED
       - NODE_STOPPING
       - NOT_AN_INTEGER
+      - NOT_JSON
       - NOT_TEXT
       - NO_LEADER
       - ORIGIN_NOT_ALLOWED
@@ -257,16 +263,16 @@ insi-client:
       - VALUE_TOO_LARGE
       - WATCH_TOO_OLD
       - WRONG_TYPE
-      - GENERATION_CHANGED
-      - ENTITY_EXISTS
     argument 2: string
     argument 3: as ErrorFacts
     argument 4: unknown
   ClientErrorCode:
     - CLIENT_CLOSED
     - CONNECTION_LOST
+    - INEXACT_NUMBER
     - INVALID_ARGUMENT
     - LOCK_LOST
+    - NOT_JSON
     - NOT_TEXT
     - REDIRECT_REFUSED
     - TIMED_OUT
@@ -310,12 +316,14 @@ insi-client:
     - DISK_FULL
     - DISK_LIMIT_EXCEEDED
     - ENTITY_AMBIGUOUS
+    - ENTITY_EXISTS
     - ENTITY_NOT_DECLARED
     - ENTITY_NOT_FOUND
     - ENTITY_RESTORED
     - EVENTS_LIMIT_EXCEEDED
     - EXPIRED_DATA_LEFT
     - FLUSH_PROTECTED
+    - GENERATION_CHANGED
     - HEADERS_TOO_LARGE
     - IDEMPOTENCY_KEY_EXPIRED
     - IDEMPOTENCY_KEY_REUSED
@@ -396,8 +404,6 @@ insi-client:
     - VALUE_TOO_LARGE
     - WATCH_TOO_OLD
     - WRONG_TYPE
-    - GENERATION_CHANGED
-    - ENTITY_EXISTS
   ApiKey:
     string: string
     function:
@@ -512,7 +518,7 @@ insi-client:
         required arguments: '0'
         returns: AsyncIterable<Uint8Array<ArrayBufferLike>>
     Uint8Array<ArrayBuffer>: Uint8Array<ArrayBuffer>
-  RedisCommand: readonly (string | number | Uint8Array<ArrayBufferLike>)[]
+  RedisCommand: readonly (string | number | bigint | Uint8Array<ArrayBufferLike>)[]
   RedisReply: string | number | RedisReply[] | Uint8Array<ArrayBufferLike> | null
   Comparison:
     greater:
@@ -1458,7 +1464,7 @@ insi-client:
     watch:
       required arguments: '1'
       argument 1: string | readonly string[]
-      argument 2: as WatchOptions
+      argument 2: as SubscribeOptions
       returns: Promise<Watch>
     live:
       required arguments: '1'
@@ -1483,6 +1489,8 @@ insi-client:
     json: JsonStore
   JsonEntry:
     key: string
+    keyEncoding?:
+      - base64
     value: Of
     type?:
       - hash
@@ -1511,6 +1519,7 @@ insi-client:
         signal?: AbortSignal
         timeoutMs?: number
         ttlMs?: number
+        keepTtl?: boolean
       returns: Promise<number>
     cas:
       required arguments: '3'
@@ -1521,7 +1530,17 @@ insi-client:
         signal?: AbortSignal
         timeoutMs?: number
         ttlMs?: number
+        keepTtl?: boolean
       returns: Promise<number>
+    update:
+      required arguments: '2'
+      argument 1: string
+      argument 2:
+        required arguments: '1'
+        argument 1: Of
+        returns: Of | Promise<Of>
+      argument 3: as UpdateOptions
+      returns: Promise<Of>
     entries:
       required arguments: '1'
       argument 1: string
@@ -1545,6 +1564,10 @@ insi-client:
       returns: AsyncGenerator<JsonView<Of>, void, any>
   JsonView:
     entries: ReadonlyMap<string, JsonEntry<Of>>
+  UpdateOptions:
+    ttlMs?: number
+    signal?: AbortSignal
+    timeoutMs?: number
   Blobs:
     get:
       required arguments: '1'
@@ -1633,7 +1656,7 @@ insi-client:
     watch:
       required arguments: '1'
       argument 1: string | readonly string[]
-      argument 2: as WatchOptions
+      argument 2: as SubscribeOptions
       returns: Promise<FileWatch>
     groups:
       required arguments: '1'
@@ -1822,7 +1845,7 @@ insi-client:
     watch:
       required arguments: '1'
       argument 1: string | readonly string[]
-      argument 2: as WatchOptions
+      argument 2: as SubscribeOptions
       returns: Promise<Watch>
     live:
       required arguments: '1'
@@ -2009,11 +2032,6 @@ insi-client:
       missedThrough: number
   SubscribeOptions:
     since?: number
-    reviver?:
-      required arguments: '2'
-      argument 1: string
-      argument 2: any
-      returns: any
     signal?: AbortSignal
     reconnectForMs?: number
     waitForReady?: boolean
