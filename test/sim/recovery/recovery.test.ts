@@ -32,3 +32,15 @@ test.each<[string, Partial<Scenario>]>([
 ])('a cluster recovers although %s', async (_, scenario) => {
   expect((await checkRecovery({ seed: 1, scenario: { ...USUAL, ...HARD, ...scenario } })).violation).toBeNull()
 })
+
+test('a cluster recovers although the crowd returns just after the listener has caught up', async () => {
+  const scenario: Scenario = {
+    ...USUAL,
+    trouble: 'a stall of 15 s',
+    work: 'scripts and values',
+    keys: 'one key',
+    syncMs: 40,
+    slowness: 20,
+  }
+  expect((await checkRecovery({ seed: 189, scenario })).violation).toBeNull()
+})

@@ -64,11 +64,16 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   let load: Load = 'normal'
   /** How many connections in a row were closed. */
   let closedCount = 0
+  /** When its load was last not normal. */
+  let crowdedMs = -Infinity
 
-  const isBehind = (): boolean => (busyMs ?? 0) > GONE_CONNECTION_MS_MAX
+  /** A crowd that comes back soon after an overload is still part of it. */
+  const wasCrowded = (): boolean => turnMs - crowdedMs < GONE_CONNECTION_MS_MAX
+  const isBehind = (): boolean => (busyMs ?? 0) > (wasCrowded() ? PAUSE_MS_MIN : GONE_CONNECTION_MS_MAX)
 
   function setLoad(next: Load): void {
     if (next !== load) socketInternals.setBacklog(server, next === 'normal' ? LISTEN_BACKLOG : SHORT_BACKLOG)
+    if (load !== 'normal') crowdedMs = turnMs
     load = next
     closedCount = 0
   }
@@ -115,7 +120,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     const count = arrivedCount
     const isArriving = count > seenCount
     const thrashing = nodeLoad?.thrashingAt(nowMs) ?? 0
-    if (load === 'normal' && thrashing > 0 && isBehind()) setLoad('suspicious')
+    if (load === 'normal' && thrashing > 0 && (isBehind() || wasCrowded())) setLoad('suspicious')
     const throttleMs = THROTTLE_MS * Math.max(1, thrashing)
     // A suspicious listener accepts many more than it serves, so that it soon reaches the fresh connections.
     const isDue = load === 'overloaded' ? nowMs - servedMs >= throttleMs : count >= BATCH_COUNT_MAX
