@@ -1,9 +1,8 @@
 // The format of an export: one JSON object per line. The first line says where it is from, and the last one proves that it is complete.
-// Browsers run this too, so whoever wants the hash checked passes one in.
-import type { CollectionType } from './collection-types.ts'
+// docs/reference/IMPORT-REFERENCE.md describes the entries between them. Browsers run this too, so whoever wants the hash checked passes one in.
 import { SPACES } from './grant.ts'
-import { choice, count, listOf, named, nullable, object, string, time } from './shape.ts'
-import type { Shape, ValueOf } from './shape.ts'
+import { boolean, choice, count, listOf, named, nullable, object, string, time } from './shape.ts'
+import type { ValueOf } from './shape.ts'
 
 export const EXPORT_CONTENT_TYPE = 'application/x-ndjson'
 export const EXPORT_VERSION = 1
@@ -40,7 +39,7 @@ export const EXPORT_HEADER = object({
 export type ExportHeader = ValueOf<typeof EXPORT_HEADER>
 
 export const EXPORT_END = object({
-  isEnd: named(EXPORT_MARKS.end, { schema: { const: true }, toWire: () => true, fromWire: () => true } as Shape<true>),
+  isEnd: named(EXPORT_MARKS.end, boolean()),
   /** Keys of values and of the cache. One with several lines counts once. */
   entries: count(),
   files: count(),
@@ -55,42 +54,9 @@ export const EXPORT_FAILURE = object({ errorType: named(EXPORT_MARKS.failure, st
 /** A line has at most so many bytes of a long string or a file. A line with several members of a collection has fewer. */
 export const EXPORT_PART_BYTES_MAX = 768 * 1024
 
-/** The lines of a key follow each other. `part` counts them and is absent for 0. All but the last have `more`. */
-interface Part {
-  readonly part?: number
-  readonly more?: true
-}
-
-interface Entry extends Part {
-  readonly key: string
-  readonly key_encoding?: 'base64'
-  readonly db: number
-  /** Absent for values. */
-  readonly space?: 'cache'
-  /** Only in the last line of a key. Without it, the key does not expire, even in the cache. */
-  readonly expires_at?: string
-}
-
-export interface StringLine extends Entry {
-  /** Both are present if the string has several lines. `size` is that of the whole string, in bytes. */
-  readonly type?: 'string'
-  readonly size?: number
-  readonly value: string
-  /** Applies to this line only. */
-  readonly encoding?: 'base64'
-}
-
-/** Text, or bytes that are not UTF-8. */
-export type ExportWord = string | { readonly base64: string }
-
 /** Only streams have more than members. docs/reference/IMPORT-REFERENCE.md describes the rows. */
 export const EXPORT_SECTIONS = ['members', 'ids', 'groups', 'consumers', 'pending'] as const
 export type ExportSection = (typeof EXPORT_SECTIONS)[number]
-
-/** Each line has exactly one section, which is not empty. */
-export type CollectionLine = Entry & { readonly type: CollectionType } & {
-  readonly [_ in ExportSection]?: readonly (readonly ExportWord[])[]
-}
 
 /** The values of the headers that a file was uploaded with. Absent if it has none. */
 export interface FileHeaders {
@@ -99,19 +65,6 @@ export interface FileHeaders {
   readonly content_language?: string | undefined
   /** An upload only takes this as the header `Expires`. */
   readonly expires?: string | undefined
-}
-
-/** Each line of a file repeats everything but `content`. An empty file has one line. */
-export interface FileLine extends Part, FileHeaders {
-  readonly key: string
-  readonly type: 'file'
-  /** Absent if the file has none. */
-  readonly content_type?: string
-  /** Of the whole file, in bytes and in hex. */
-  readonly size: number
-  readonly sha256: string
-  /** In base64. */
-  readonly content: string
 }
 
 /** As `createHash('sha256')` of Node.js returns it. */

@@ -103,6 +103,13 @@ test('long strings, files and large collections come in parts', async () => {
   expect(end).toMatchObject({ entries: 5, files: 1 })
 })
 
+test('a database that needs several iterators has each key once', async () => {
+  await start()
+  const keys = Array.from({ length: 300 }, (_, at) => String(1_000 + at))
+  for (const key of keys) await insi.values.set(key, 'x'.repeat(MIB / 4))
+  expect((await exported()).lines.map(({ key }) => key)).toEqual(keys)
+})
+
 test('it shows the moment at which it began, whatever is written or deleted later', async () => {
   await start()
   const redis = await node.connect(token)

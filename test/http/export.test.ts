@@ -25,7 +25,7 @@ afterEach(() => insi.close())
 
 const exported = async (options: ExportOptions = {}, client = insi) => parseExport(await textOf(client.export(options)))
 const placesIn = async (options: ExportOptions = {}, client = insi) =>
-  (await exported(options, client)).lines.map(({ db = 'file', key, space = '' }) => `${space}${db} ${key}`)
+  (await exported(options, client)).lines.map(({ db = 'file', key, space = '' }) => [space, db, ' ', key].join(''))
 const call = (query: string, body?: unknown) => node.http.call('public', EXPORT.path + query, { token, body })
 
 /** The same keys in two databases of both spaces, and as files. */

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { parse, parseAllDocuments } from 'yaml'
+import { EXPORT_MARKS } from '../../src/contract/export-format.ts'
 import { ROOT, documents, filesBelow } from './source-files.ts'
 
 type Tree = { readonly [name: string]: Tree | undefined }
@@ -171,6 +172,8 @@ test('metrics', () => {
   // The backup script for machines writes a metric, too.
   for (const { text } of filesBelow('examples', ['backup.sh']))
     for (const name of matches(text, /insi_\w+/g)) known.add(name)
+  // These mark the lines of an export.
+  for (const name of Object.values(EXPORT_MARKS)) known.add(name)
   // Keys and claims also start with insi_, but have no second underscore.
   const named = (text: string): string[] => matches(text, /\binsi(_[a-z0-9]+){2,}\b|\binsi:\w+:\w+/g)
   expect(unknown(named, (name) => known.has(name) || known.has(name.replace(/_(bucket|sum|count)$/, '')))).toEqual([])

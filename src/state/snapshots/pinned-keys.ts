@@ -1,6 +1,7 @@
-// The stored keys of one tenant as they were at one moment, for an export. Each batch has its own iterator, because an open one would keep
-// the files of the whole store.
+// The stored keys of one tenant as they were at one moment, for an export.
+import { must } from '../../base/assert.ts'
 import { DATA_KEY_OFFSET, PREFIXES, dataKey, dataRange } from '../../storage/keyspace.ts'
+import { batchesFrom } from '../../storage/ordered-store.ts'
 import type { OrderedStore, StoreSnapshot } from '../../storage/ordered-store.ts'
 import { decodeRecord } from '../../storage/record.ts'
 import type { RecordContent } from '../../storage/record.ts'
@@ -12,6 +13,8 @@ import { scanPieces } from '../string-pieces.ts'
 /** Decoding a batch takes about a millisecond. */
 const BATCH_COUNT_MAX = 500
 const BATCH_BYTES_MAX = 256 * 1024
+/** An open iterator keeps the files of the whole store, and a closed one keeps its buffers until the next full garbage collection. */
+const ITERATOR_BATCHES_MAX = 256
 
 export interface PinnedRecord {
   /** As in database-keys.ts. */
@@ -36,16 +39,19 @@ export class PinnedKeys {
     const range = dataRange(PREFIXES[space], this.#tenantId, storedPrefix)
     const end = storedPrefix.length === 0 ? this.#storeKeyOf(space, Buffer.of(TEXT_END_BYTE)) : range.end
     try {
-      for (let { start } = range; ;) {
+      for (let start: Buffer | null = range.start; start !== null;) {
         const iterator = this.#snapshot.iterate({ start, end })
-        const entries = await iterator.next(BATCH_COUNT_MAX, BATCH_BYTES_MAX).finally(() => iterator.close())
-        const last = entries.at(-1)
-        if (last === undefined) return
-        start = Buffer.concat([last.key, Buffer.of(0)])
-        yield entries.map(({ key, value }) => ({
-          storedKey: key.subarray(DATA_KEY_OFFSET),
-          record: decodeRecord(key, value),
-        }))
+        let count = 0
+        start = null
+        for await (const entries of batchesFrom(iterator, BATCH_COUNT_MAX, BATCH_BYTES_MAX)) {
+          yield entries.map(({ key, value }) => ({
+            storedKey: key.subarray(DATA_KEY_OFFSET),
+            record: decodeRecord(key, value),
+          }))
+          if ((count += 1) < ITERATOR_BATCHES_MAX) continue
+          start = Buffer.concat([must(entries.at(-1), 'a batch has entries').key, Buffer.of(0)])
+          break
+        }
       }
     } catch (error) {
       this.#fail(error)

@@ -1,6 +1,6 @@
 // The client finds the last line of an export, however its bytes arrive.
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { readExport } from '../../../src/client/export.ts'
 import type { HttpClient } from '../../../src/client/transport/http.ts'
 import { textOf } from '../../support/exports.ts'
