@@ -1,6 +1,5 @@
 // Reads an export of the tenant, and makes sure that it is complete.
 import type { ErrorCode } from '../contract/errors.ts'
-import type { KeyEncoding } from '../contract/encoded-key.ts'
 import { EXPORT_END, EXPORT_FAILURE, EXPORT_MARKS } from '../contract/export-format.ts'
 import type { ExportEnd, Sha256 } from '../contract/export-format.ts'
 import { EXPORT } from '../contract/export-route.ts'
@@ -19,7 +18,7 @@ export interface ExportOptions extends CallOptions {
   /** Only this database. */
   readonly db?: number | undefined
   /** How `prefixes` and `keys` are written. */
-  readonly keyEncoding?: KeyEncoding | undefined
+  readonly keyEncoding?: 'base64' | 'escaped' | undefined
 }
 
 const LINE_FEED = 0x0a
