@@ -27,7 +27,7 @@ export const EXPORT_HEADER = object({
   tenant: string('shop'),
   clusterId: string(),
   insiVersion: string(),
-  /** The cluster's time at the moment that the export shows. */
+  /** The moment that the export shows. Like expirations, it is by the wall clock, even if the cluster's time is ahead. */
   createdAt: time,
   cacheDatabases: listOf(count(1)),
   /**

@@ -1,4 +1,5 @@
 // Reads all of a stored collection or long string without a command, for an export. Memory does not grow with its size.
+import { shownTime } from '../../base/clock-ahead.ts'
 import { EXPIRES_AT_MS_MAX } from '../../base/expiry.ts'
 import { Collection, decodeState } from '../../collections/collection.ts'
 import type { PageStore } from '../../collections/collection.ts'
@@ -14,7 +15,7 @@ import { Stream, textOfId, textOfKey } from './streams/stream.ts'
 /** The pages that have been read are forgotten when they have this size. */
 const KEPT_BYTES_MAX = 256 * 1024
 
-export const readRows: HeadReaders['readRows'] = function* (head, fetch, nowMs) {
+export const readRows: HeadReaders['readRows'] = function* (head, fetch, nowMs, clockAheadMs) {
   const state = decodeState(head)
   const collection = new Collection(state, true, forgetfulPages(fetch))
   const call = { open: () => collection, notify: () => 0, nowMs }
@@ -22,7 +23,7 @@ export const readRows: HeadReaders['readRows'] = function* (head, fetch, nowMs) 
     case 'hash': {
       const hash = new Hash(call)
       for (const [field, value] of hash.first(Infinity)) {
-        const expiresAtMs = Math.min(hash.expiryOf(field), EXPIRES_AT_MS_MAX)
+        const expiresAtMs = shownTime(Math.min(hash.expiryOf(field), EXPIRES_AT_MS_MAX), clockAheadMs)
         yield ['members', expiresAtMs === 0 ? [field, value] : [field, value, String(expiresAtMs)]]
       }
       return
@@ -38,11 +39,11 @@ export const readRows: HeadReaders['readRows'] = function* (head, fetch, nowMs) 
       for (const [member, score] of new SortedSet(collection).range()) yield ['members', [member, numberText(score)]]
       return
     case 'stream':
-      yield* rowsOfStream(new Stream(call))
+      yield* rowsOfStream(new Stream(call), clockAheadMs)
   }
 }
 
-function* rowsOfStream(stream: Stream): Generator<StoredRow, void> {
+function* rowsOfStream(stream: Stream, clockAheadMs: number): Generator<StoredRow, void> {
   for (const [key, packed] of stream.entries.range()) yield ['members', [textOfKey(key), ...unpack(packed)]]
   const { addedCount, deletedId, lastId } = stream.details
   yield ['ids', [textOfId(lastId), String(addedCount), textOfId(deletedId)]]
@@ -51,7 +52,10 @@ function* rowsOfStream(stream: Stream): Generator<StoredRow, void> {
     yield ['groups', [name, textOfId(group.position.lastId), String(group.position.readCount)]]
     for (const consumer of group.consumerNames()) yield ['consumers', [name, consumer]]
     for (const { consumer, deliveredMs, deliveryCount, key } of group.pending({}))
-      yield ['pending', [name, consumer, textOfKey(key), String(deliveredMs), String(deliveryCount)]]
+      yield [
+        'pending',
+        [name, consumer, textOfKey(key), String(shownTime(deliveredMs, clockAheadMs)), String(deliveryCount)],
+      ]
   }
 }
 

@@ -1,6 +1,7 @@
 // Turns the pinned keys of a tenant into the entries of an export (contract/export-format.ts). All text has one character for each byte.
 // JSON only escapes ASCII, so the bytes of other characters pass unchanged.
 import { isUtf8 } from 'node:buffer'
+import { shownTime } from '../../base/clock-ahead.ts'
 import { InsiError } from '../../base/errors.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { latin1Of } from '../../base/latin1.ts'
@@ -39,6 +40,8 @@ interface LinesDeps extends ExportReaders {
   readonly tenantId: TenantId
   /** What has expired by then is left out. */
   readonly timeMs: number
+  /** An export has the times of the wall clock, because another cluster may read it. */
+  readonly clockAheadMs: number
   /** Counts the keys. */
   readonly counts: { entries: number; files: number }
 }
@@ -71,7 +74,7 @@ export async function* linesOf(deps: LinesDeps, pinned: PinnedKeys, scope: Scope
         if (isExpired(record.expiresAtMs, deps.timeMs)) continue
         if (record.isLost) throw valueLost(storedKey)
         deps.counts.entries += 1
-        const expiresAtMs = ownExpiryOf(record)
+        const expiresAtMs = shownTime(ownExpiryOf(record), deps.clockAheadMs)
         const start = keyText(nameOf(storedKey)) + place
         const end = expiresAtMs === 0 ? '}\n' : `,"expires_at":"${new Date(expiresAtMs).toISOString()}"}\n`
         if (!record.isCollection && record.payload.length <= EXPORT_PART_BYTES_MAX) {
@@ -123,7 +126,7 @@ const partText = (number: number, isLast: boolean): string =>
   (number === 0 ? '' : `,"part":${number}`) + (isLast ? '' : ',"more":true')
 
 async function* linesInParts(
-  { readRows, timeMs }: LinesDeps,
+  { clockAheadMs, readRows, timeMs }: LinesDeps,
   pinned: PinnedKeys,
   space: Space,
   one: PinnedRecord,
@@ -139,7 +142,7 @@ async function* linesInParts(
     const page = pinned.get(space, key)
     return page === undefined || page.isLost ? null : page.payload
   }
-  const [{ memberCount, type }, rows] = [decodeHead(payload), readRows(payload, fetch, timeMs)]
+  const [{ memberCount, type }, rows] = [decodeHead(payload), readRows(payload, fetch, timeMs, clockAheadMs)]
   try {
     if (type === 'string') yield* stringLines(piecesIn(rows), memberCount, frame)
     else for (const text of collectionLines(rows, { ...frame, start: `${frame.start},"type":"${type}"` })) yield text

@@ -1,6 +1,7 @@
 // Exports a tenant as it is at one moment. Like a backup, an export keeps snapshots open, so their number is limited. It reads only the keys
 // of its tenant, in short steps that wait in the tenant's queue.
 import { createHash } from 'node:crypto'
+import { shownTime } from '../../base/clock-ahead.ts'
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import { InsiError, LimitError } from '../../base/errors.ts'
@@ -56,6 +57,7 @@ export interface ExportClient extends ExportReaders {
 /** The tenant at one moment. */
 interface Moment {
   readonly timeMs: number
+  readonly clockAheadMs: number
   readonly name: string
   readonly cacheBits: number
   /** With the files. */
@@ -157,7 +159,8 @@ export class ExportService {
       const { cacheBits = DEFAULT_CACHE_BITS, name = '' } = reader.tenant(tenantId) ?? {}
       const timeMs = Math.floor(Math.max(stateClock.nowMs(), reader.timeMs))
       const stored = reader.pin('value', tenantId)
-      return { timeMs, name, cacheBits, stored, cache: hasCache ? reader.pin('cache', tenantId) : null }
+      const { clockAheadMs } = this.#deps.replicator
+      return { timeMs, clockAheadMs, name, cacheBits, stored, cache: hasCache ? reader.pin('cache', tenantId) : null }
     }
     for (; pauseMs <= PAUSE_MS_MAX; pauseMs *= 2) {
       const isInMemory = hasCache && reader.isCacheInMemory
@@ -210,18 +213,18 @@ export class ExportService {
     parts: ExportReaders & { readonly counts: ExportProof },
   ): AsyncGenerator<string, void> {
     const { blobs, version } = this.#deps
-    const { cacheBits, name, stored, timeMs } = moment
+    const { cacheBits, clockAheadMs, name, stored, timeMs } = moment
     const header = EXPORT_HEADER.toWire({
       version: EXPORT_VERSION,
       tenant: name,
       clusterId: this.#pins.usableOrigin().clusterId,
       insiVersion: version,
-      createdAt: new Date(timeMs).toISOString(),
+      createdAt: new Date(shownTime(timeMs, clockAheadMs)).toISOString(),
       cacheDatabases: databasesInBits(cacheBits),
       covers: scopes.map(describedScope),
     })
     yield `${jsonOf(header)}\n`
-    const deps = { ...parts, blobs, tenantId, timeMs }
+    const deps = { ...parts, blobs, clockAheadMs, tenantId, timeMs }
     // The cache comes first, so that its memory is free as soon as possible.
     for (const scope of scopes) if (scope.space === 'cache' && moment.cache) yield* linesOf(deps, moment.cache, scope)
     await moment.cache?.close()

@@ -64,7 +64,9 @@ export interface HeadReaders {
   /** The consumer groups of a stream. `read` gets its key, and those of its pages. */
   readonly readGroups: (key: Buffer, read: (key: Buffer) => StoredRecord | undefined) => ConsumerGroups
   /** All of a collection, as an export lists it. A long string has a row for each of its pieces. */
-  readonly readRows: (...args: [...Parameters<OpenLongString>, nowMs: number]) => Iterable<StoredRow>
+  readonly readRows: (
+    ...args: [...Parameters<OpenLongString>, nowMs: number, clockAheadMs: number]
+  ) => Iterable<StoredRow>
 }
 
 /** Its words have one character for each byte. */
