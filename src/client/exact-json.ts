@@ -46,17 +46,23 @@ export function jsonOf(value: unknown): string {
  */
 export function editJson(text: string): { readonly value: unknown; readonly write: (changed: unknown) => string } {
   const spellings = new Map<unknown, Map<string, string>>()
+  const inexact = new Set<unknown>()
   let root: Holder | undefined
   const value = revived(text, JSON.parse(text), NUMBERS, (source, holder, name) => {
     spellings.set(holder, (spellings.get(holder) ?? new Map<string, string>()).set(name, source))
     root = holder
-    return numberOf(source) ?? rawNumber(source)
+    const number = numberOf(source)
+    if (number === undefined) inexact.add(source)
+    return number ?? rawNumber(source)
   })
   if (spellings.size === 0) return { value, write: jsonOf }
   // A copy, such as `{ ...order }`, stands for the object that was in its place.
   const originals = new Map<unknown, unknown>()
   function respelled(this: Holder, name: string, one: unknown): unknown {
     if (originals.size === 0) originals.set(this, typeof value === 'object' ? { '': value } : root)
+    // A deep copy turns a raw number into an ordinary object.
+    const copied = (one as RawNumber | null | undefined)?.rawJSON
+    if (copied !== undefined && inexact.has(copied)) return rawNumber(copied)
     const original = originals.get(this) as Holder | undefined
     if (typeof one === 'object') originals.set(one, spellings.has(one) ? one : original?.[name])
     const source = spellings.get(original)?.get(name)
@@ -115,7 +121,7 @@ function revived(
 const rawNumber = (source: string): RawNumber => RUNTIME.rawJSON?.(source) ?? refuseNumber('this browser')
 
 function refuseNumber(runtime: string): never {
-  throw new ClientError('INEXACT_NUMBER', `the JSON has a number that ${runtime} cannot represent. Use it as text`)
+  throw new ClientError('INEXACT_NUMBER', `the JSON has a number that ${runtime} would round. Read it as text`)
 }
 
 /** Whether JSON.stringify is right without help. */

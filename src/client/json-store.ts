@@ -5,7 +5,6 @@ import type { CollectionType } from '../contract/collection-types.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
 import type { Space } from '../contract/limits.ts'
 import type { InputOf } from '../contract/route.ts'
-import { TRANSACTIONS } from '../contract/transaction-routes.ts'
 import { textOf } from './bytes.ts'
 import { ClientError, requireArgument, withProperty } from './errors.ts'
 import { editJson, jsonOf, parseJson } from './exact-json.ts'
@@ -25,6 +24,7 @@ import type {
 } from './stored-entry.ts'
 import type { HttpClient } from './transport/http.ts'
 import type { ResumingOptions } from './transport/resuming-stream.ts'
+import { Turns } from './turns.ts'
 
 /** The part of a KeyValueStore that is needed. */
 interface TextStore {
@@ -55,6 +55,8 @@ export interface JsonView<Of> {
 }
 
 type Scope = Pick<InputOf<StoreRoutes['count']>, 'db' | 'keyEncoding'>
+
+const TURNS = new WeakMap<HttpClient, Turns>()
 
 export interface UpdateOptions extends CallOptions {
   /** The TTL if this creates the key. An existing key keeps its expiration. */
@@ -117,31 +119,39 @@ export class JsonStore {
 
   /**
    * Replaces a value with what `change` returns for it, and returns that. `change` gets undefined if the key does not exist, and can throw
-   * to change nothing. If another write comes first, `change` is called again with the new value. After the client's `totalTimeoutMs`, that
-   * is the error REVISION_MISMATCH. The key keeps its expiration, and other numbers keep their digits. NOT_JSON, WRONG_TYPE.
+   * to change nothing. If another write comes first, `change` is called again with the new value. Once the client's `totalTimeoutMs` has
+   * passed, it fails with REVISION_MISMATCH. The key keeps its expiration, and unchanged numbers stay exact. NOT_JSON, WRONG_TYPE.
    */
   async update<Of>(
     key: string,
     change: (value: Of | undefined) => Of | Promise<Of>,
     options: UpdateOptions = {},
   ): Promise<Of> {
-    const { ttlMs, ...call } = checked(options, 'ttlMs')
+    const known = checked(options, 'ttlMs')
     requireArgument(typeof change === 'function', 'the change must be a function')
-    const [http, space, { db, keyEncoding }] = [this.#http, this.#space, this.#scope]
-    const target = { op: 'cas', space, db, key, key_encoding: keyEncoding } as const
+    const turns = TURNS.get(this.#http) ?? new Turns(this.#http.clock)
+    TURNS.set(this.#http, turns)
+    const name = `${this.#space} ${this.#scope.db ?? ''} ${key}`
+    return turns.run(name, known.signal, () => this.#update(key, change, known))
+  }
+
+  async #update<Of>(
+    key: string,
+    change: (value: Of | undefined) => Of | Promise<Of>,
+    { ttlMs, ...call }: UpdateOptions,
+  ): Promise<Of> {
+    const http = this.#http
     const deadlineMs = http.clock.monotonicMs() + http.totalTimeoutMs
     for (let round = 1; ; round++) {
       const found = await this.#store.getEntry(key, { ...call, consistency: 'linearizable' })
       const { value, write } = found === undefined ? { value: undefined, write: jsonOf } : editable(textOf(found))
       const changed = await change(value as Of | undefined)
       requireArgument(changed !== undefined, 'the function must return the new value')
-      // Without `keep_ttl`, this also works during an upgrade. A value cannot get a TTL without getting another revision.
-      const keepsTtl = found !== undefined && (found.expiresAt !== null || space === 'cache')
-      const ttl = keepsTtl ? { keep_ttl: true } : { ttl_ms: found === undefined ? ttlMs : undefined }
-      const operation = { ...target, ...ttl, revision: found?.revision ?? 0, new_value: write(changed) }
+      // Without `keepTtl`, this also works during an upgrade. A value cannot get a TTL without getting another revision.
+      const ttl = found === undefined ? { ttlMs } : { keepTtl: found.expiresAt !== null || this.#space === 'cache' }
+      const newValue = write(changed)
       try {
-        // A node that does not know `keep_ttl` refuses it in a txn, but would ignore it in a request to `cas`.
-        await http.ask(TRANSACTIONS.txn, { then: [operation] } as unknown as InputOf<typeof TRANSACTIONS.txn>, call)
+        await this.#store.cas(key, { revision: found?.revision ?? 0, newValue }, { ...call, ...ttl })
         return changed
       } catch (error) {
         // Only this error proves that nothing was written.

@@ -359,8 +359,8 @@ export const ERRORS = {
   ),
   UPGRADE_PENDING: entry(
     503,
-    'Some nodes do not support this operation yet. Nothing was changed',
-    'New features work a day after all nodes were upgraded. Ask the operator to finish and confirm the upgrade (docs/UPGRADING.md), or to remove members that no longer exist.',
+    'This feature only works once the upgrade of the cluster is confirmed. Nothing was changed',
+    'By default, that happens a day after all nodes were upgraded. Ask the operator to finish and confirm the upgrade (docs/UPGRADING.md), or to remove members that no longer exist.',
     RETRY,
   ),
   OUTCOME_UNKNOWN: entry(

@@ -302,7 +302,9 @@ export class HttpClient {
         retryAfterMs > this.#policy.retryAfterMaxMs ||
         this.#clock.monotonicMs() + pauseMs >= deadlineMs
       const mayWait = waitForReady || (isTemporary(error) && this.#clock.monotonicMs() + pauseMs < patientUntilMs)
-      if (advice === 'never' || (isTooLong && !mayWait)) throw error
+      // A node that is joining only causes this for a moment, but an upgrade for a day.
+      const isHeldBack = error.code === 'UPGRADE_PENDING' && round > 1
+      if (advice === 'never' || isHeldBack || (isTooLong && !mayWait)) throw error
       options[ON_RETRY]?.(error)
       if (error.code === 'RATE_LIMITED' && !isTooLong) {
         // The limit applies to all calls, so further ones would only be rejected, too.

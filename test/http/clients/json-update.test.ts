@@ -28,8 +28,18 @@ const plusOne = (count = 0): number => count + 1
 
 describe.each(['values', 'cache'] as const)('in the %s', (space) => {
   test('concurrent updates of a missing key each take effect once', async () => {
-    const results = await Promise.all(Array.from({ length: 30 }, () => insi[space].json.update('n', plusOne)))
+    const clients = Array.from({ length: 30 }, () => connect(url, key, QUICKLY))
+    const results = await Promise.all(clients.map((client) => client[space].json.update('n', plusOne)))
+    for (const client of clients) client.close()
     expect([new Set(results).size, await insi[space].get('n')]).toEqual([30, '30'])
+  })
+
+  test('the updates of one client take turns, so that they do not conflict', async () => {
+    let calls = 0
+    const change = (count?: number): number => (calls++, plusOne(count))
+    await Promise.all(Array.from({ length: 30 }, () => insi[space].json.update('n', change)))
+    // A slow turn can overlap with the next. Without turns, the first round alone has 29 conflicts.
+    expect(calls).toBeLessThan(59)
   })
 
   test('only a new key gets the TTL, and keeps it', async () => {
@@ -57,6 +67,16 @@ test.each([
   let expired: Promise<unknown> | undefined
   await insi.values.json.update<number>('n', async (count) => (await (expired ??= expire()), plusOne(count)))
   expect(await insi.values.getEntry('n')).toMatchObject({ value: '2', expiresAt: expect.any(String) as unknown })
+})
+
+test('an update that waits does not hold up the next forever, and one that is aborted leaves the queue', async () => {
+  const [stop, last] = [new AbortController(), Promise.withResolvers<number>()]
+  const first = insi.values.json.update<number>('n', async (count) => (await last.promise, plusOne(count)))
+  const aborted = insi.values.json.update('n', () => 100, { signal: stop.signal })
+  last.resolve(insi.values.json.update('n', plusOne))
+  stop.abort(new Error('enough'))
+  await expect(aborted).rejects.toThrow('enough')
+  expect(await Promise.all([last.promise, first])).toEqual([1, 2])
 })
 
 test('it uses the database and the encoding of its store', async () => {
@@ -111,6 +131,17 @@ test('after an unknown outcome, only the same write is sent again', async () => 
   expect(error).toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   const keys = server.requests.slice(1).map(({ headers }) => headers['idempotency-key'])
   expect([keys.length > 1, ...new Set(keys)]).toEqual([true, expect.any(String)])
+})
+
+test('a pending upgrade is retried only once', async () => {
+  const server = await ScriptedServer.start()
+  server.script = ({ path }) => (path.endsWith('/get') ? json({ data: '1', revision: 5 }) : apiError('UPGRADE_PENDING'))
+  const client = connect(server.url, 'insi_key', QUICKLY)
+  const error = await client.cache.json.update('n', plusOne).catch((failure: unknown) => failure)
+  client.close()
+  await server.stop()
+  expect(error).toMatchObject({ code: 'UPGRADE_PENDING' })
+  expect(server.requests.filter(({ path }) => path.endsWith('/cas'))).toHaveLength(2)
 })
 
 test('during an upgrade, it works unless it would lose a TTL', async () => {

@@ -89,6 +89,14 @@ test('an edit keeps the spelling of the numbers that it does not change, also in
   )
 })
 
+test('a deep copy keeps the numbers that JavaScript would round', () => {
+  const { value, write } = editJson('{"a":0.10000000000000001,"b":{"rawJSON":"1"}}')
+  const { a, b } = value as { a: object; b: object }
+  expect(write({ a: { ...a }, b: { ...b }, c: [{ ...a }] })).toBe(
+    '{"a":0.10000000000000001,"b":{"rawJSON":"1"},"c":[0.10000000000000001]}',
+  )
+})
+
 test('every finite number and every long integer comes back', () => {
   const long = fc.bigInt({ min: 2n ** 53n, max: 2n ** 200n })
   const number = fc.oneof(fc.double({ noNaN: true, noDefaultInfinity: true }), long, long.map(Number))
