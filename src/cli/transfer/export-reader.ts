@@ -27,6 +27,10 @@ export const damagedExport = (problem: string): Error =>
     `${problem}. Export again. To import an export that you have edited, remove its first and last line: sed '1d;$d' FILE | insic import`,
   )
 
+/** The advice for an edited export would import a part of this one without an error. */
+const incompleteExport = (place: string): Error =>
+  invalidArgument(`the export is incomplete, because it ends ${place}. Export again`)
+
 export async function readExport(
   chunks: AsyncIterable<string>,
 ): Promise<{ readonly header: ExportHeader; readonly entries: AsyncIterable<ImportedEntry> }> {
@@ -68,7 +72,7 @@ async function* provenLines(
         throw invalidArgument(`the export has failed: ${parseLine(EXPORT_FAILURE, text, line).message}`)
       if (text.startsWith(END_START)) {
         hasEnded = proof.matches(parseLine(EXPORT_END, text, line))
-        if (!hasEnded) throw damagedExport('the export was changed, because its checksum does not match')
+        if (!hasEnded) throw damagedExport('the export was changed: its checksum does not match')
       } else if (!hasEnded) {
         content.push(text)
         // Within a JSON string, these quotes would be escaped.
@@ -78,8 +82,7 @@ async function* provenLines(
     }
     yield content
   }
-  if (!hasEnded)
-    throw damagedExport(`the export is incomplete, because it ends after ${line} lines without its last one`)
+  if (!hasEnded) throw incompleteExport(`too early, after line ${line}`)
 }
 
 /** The lines that end in each chunk. Only the last line of an export needs no line break. */
@@ -93,7 +96,7 @@ async function* linesOf(chunks: AsyncIterable<string>): AsyncGenerator<string[],
     yield lines.map((text) => (text.endsWith('\r') ? text.slice(0, -1) : text))
   }
   if (rest.startsWith(END_START) && rest.trimEnd().endsWith('}')) yield [rest]
-  else if (rest.trim() !== '') throw damagedExport('the export is incomplete, because it ends in the middle of a line')
+  else if (rest.trim() !== '') throw incompleteExport('in the middle of a line')
 }
 
 function parseLine<Value>(shape: Pick<Shape<Value>, 'fromWire'>, text: string, line: number): Value {

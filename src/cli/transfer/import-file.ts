@@ -36,7 +36,7 @@ export async function readFile(
   const { first, all } = await peek(chunks, (some) => isEnough(startOf(some)))
   const start = startOf(first)
   if (start.length < START_CHARS && start.trim() === '')
-    throw invalidArgument('the input is empty. If it is an export, that has failed')
+    throw invalidArgument('the input is empty. If it comes from an export, check whether that failed')
   const isCsv = (columns.key ?? columns.value) !== undefined || !isJson(start, skippedLines)
   if (!isCsv && EXPORT_START.startsWith(start.slice(0, EXPORT_START.length))) return readExport(all)
   async function* records(): AsyncGenerator<InputRecord, void> {

@@ -56,7 +56,9 @@ describe('an export that is not whole', () => {
     for (let length = 0; length < whole.length - 1; length += length < 20 ? 1 : 7)
       expect(await target.insic('import', whole.slice(0, length))).toMatchObject(failure(/is (empty|incomplete)/))
     for (const length of [...whole.matchAll(/\n(?=.)/g)].map(({ index }) => index + 1))
-      expect(await target.insic('import --skip 2', whole.slice(0, length))).toMatchObject(failure('is incomplete'))
+      expect(await target.insic('import --skip 2', whole.slice(0, length))).toMatchObject(
+        failure(/is incomplete.*Export again$/m),
+      )
     expect(await contentOf(target)).toBe('')
   })
 
