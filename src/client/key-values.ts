@@ -140,7 +140,7 @@ export class KeyValueStore extends Resource {
     return (await this.http.ask(this.#routes.expire, { ...this.scope, key, ttlMs }, options)).revision
   }
 
-  /** Deletes a key. Succeeds even if the key does not exist. With `revision`, only if the key still has it. REVISION_MISMATCH. */
+  /** Deletes a key. Succeeds if the key does not exist. With `revision`, REVISION_MISMATCH if the key exists and has another one. */
   async delete(key: string, options: CallOptions & { readonly revision?: number } = {}): Promise<number> {
     requireKey(key)
     const { revision, ...others } = checked(options, 'revision')

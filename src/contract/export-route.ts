@@ -25,5 +25,5 @@ export const EXPORT = route('read', DATA, {
   produces: EXPORT_CONTENT_TYPE,
   errors: ['VALUE_LOST', 'BLOB_UNAVAILABLE', 'DISK_FULL', 'NODE_STOPPING', 'NODE_QUARANTINED'],
   meaning:
-    "Streams the tenant's values, cache and files at one moment, as far as the API key may read them. It has every write that was acknowledged before the request, even with `consistency=local`. If it fails after it has begun, its last line has the error, and the connection breaks. See [Import and export data](../IMPORT.md).",
+    "Streams the tenant's values, cache and files at one moment, as far as the API key may read them. It contains every write that was acknowledged before the request, even with `consistency=local`. If it fails after it has begun, its last line reports the error, and the connection breaks. See [Import and export data](../IMPORT.md).",
 })

@@ -81,7 +81,7 @@ const KEEP_TTL = {
   ...optionalField(
     'keep_ttl',
     'boolean',
-    'If true, an existing key keeps its expiration, and a new one gets the default. Not with `ttl_ms`, and not for `setnx`.',
+    'If true, an existing key keeps its expiration, and a new one gets the default TTL. Cannot be combined with `ttl_ms`, or used with `setnx`.',
   ),
   excludes: TTL.name,
 } as const

@@ -94,7 +94,7 @@ const VALUES = {
     args: [KEY, parameter('<int>', 'The 64-bit integer to add. May be negative.')],
     flags: [
       flag('--min <int>', 'The lowest result, or none to allow any.'),
-      flag('--ttl <duration>', 'If this creates the key, let it expire after this time. Default: never.'),
+      flag('--ttl <duration>', 'The TTL, if this creates the key. Default: no expiration.'),
     ],
     examples: {
       'bump visits 1': 'adds one; on a terminal, prints the new number',
@@ -216,7 +216,7 @@ const VALUES = {
   export: {
     summary: 'Save the tenant as it is at one moment: its values, cache and files.',
     details:
-      'The export has all that the API key can read, with collections and expirations, while others continue to write. Its last line proves that it is complete. Only then does the file get its name, and replace an existing one. A new file is only readable by you. If the export fails, the exit code is 1. See docs/IMPORT.md.',
+      'The export contains everything that the API key can read, including collections and expirations. Others can continue to write. The file is created or replaced only when the export is complete, which its last line proves. A new file is readable only by you. If the export fails, the exit code is 1. See docs/IMPORT.md.',
     args: [
       parameter('[file]', 'The file to create or replace. Writes to stdout if omitted or -.', { content: 'path' }),
     ],
@@ -231,7 +231,7 @@ const VALUES = {
   import: {
     summary: 'Import an export, or the keys of another database.',
     details:
-      'The keys and files of an export go where they were. An export that is incomplete or was changed is refused. Another file contains JSON objects with key and value, and optionally encoding (base64), db, key_encoding, ttl_ms or expires_at. Or it is CSV, with these names in its first line. It can be compressed with gzip. Existing keys are replaced. If a key repeats, its last entry wins, and a warning says so. If the import fails, the error says how to continue. To copy a Redis or Valkey server, write its address instead of a file: redis://[user:password@]host[:port][/db], or rediss:// for TLS. The password can also be in REDISCLI_AUTH. insic import copies all databases unless you choose one in the address. With --db or insic cache import, only one is copied. Keys that were left out or evicted are listed, and the exit code is then 1. See docs/IMPORT.md for Redis, CSV and etcd.',
+      'The keys and files of an export return to their original places. An export that is incomplete or was changed is refused. Any other file contains JSON objects with key and value, and optionally encoding (base64), db, key_encoding, ttl_ms or expires_at. Or it is CSV, with these names in its first line. It can be compressed with gzip. Existing keys are replaced. If a key repeats, its last entry wins, and a warning says so. If the import fails, the error says how to continue. To copy a Redis or Valkey server, write its address instead of a file: redis://[user:password@]host[:port][/db], or rediss:// for TLS. The password can also be in REDISCLI_AUTH. insic import copies all databases unless you choose one in the address. With --db or insic cache import, only one is copied. Keys that were left out or evicted are listed, and the exit code is then 1. See docs/IMPORT.md for Redis, CSV and etcd.',
     args: [
       parameter('[file]', 'The file, or the address of a Redis server. Reads stdin if omitted or -.', {
         content: 'path',
