@@ -1,10 +1,7 @@
 // insic export and import with collections that take several lines, and with a cache that is too small, against a real node.
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import path from 'node:path'
-import { connect } from '../../../src/client/client.ts'
 import { chooseCache } from '../../support/nodes/choose-cache.ts'
 import { eventually } from '../../support/eventually.ts'
+import { entriesText, parseExport } from '../../support/exports.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { run } from '../../unit/cli/run.ts'
 import type { Ran } from '../../unit/cli/run.ts'
@@ -34,22 +31,6 @@ async function limit(limits: object): Promise<void> {
   expect((await node.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body })).status).toBe(200)
 }
 
-test('an export that ends inside a collection can be resumed', async () => {
-  const members = Array.from({ length: 600 }, (_, at) => [String(at)])
-  await insic('import', fileOf(list('a', '1'), { key: 'b', type: 'list', members }, { key: 'c', value: '1' }))
-  const { stdout } = await insic('export')
-  const lines = stdout.split(/(?<=\n)/)
-  expect(lines.length).toBeGreaterThan(4)
-  const folder = await mkdtemp(path.join(tmpdir(), 'insic-'))
-  const file = path.join(folder, 'export')
-  for (const start of [...lines.map((_, at) => lines.slice(0, at).join('')), stdout.slice(0, 3000)]) {
-    await writeFile(file, start)
-    expect(await insic(`export ${file} --resume`)).toMatchObject({ code: 0 })
-    expect(await readFile(file, 'utf8')).toBe(stdout)
-  }
-  await rm(folder, { recursive: true })
-})
-
 test('only a complete collection replaces a key, and the last line for a key wins', async () => {
   await insic('import', fileOf(list('cut', 'old')))
   const more = { more: true }
@@ -73,9 +54,11 @@ test('only a complete collection replaces a key, and the last line for a key win
     1,
     { left_out: { incomplete: { count: 4 }, collection_in_a_cache_database: { examples: ['hidden'] } } },
   ])
-  expect((await insic('export')).stdout).toBe(
-    fileOf(list('cut', 'old'), list('repeated', '', { members: [['1'], ['2']] }), { key: 'string', value: '1' }),
-  )
+  expect(parseExport((await insic('export')).stdout).lines).toEqual([
+    list('cut', 'old', { db: 0 }),
+    list('repeated', '', { db: 0, members: [['1'], ['2']] }),
+    { key: 'string', db: 0, value: '1' },
+  ])
 })
 
 test('an import that reaches the quota continues with the first line of the collection', async () => {
@@ -111,17 +94,14 @@ test('a hash that is larger than any response is exported', async () => {
   const parts = Array.from({ length: 34 }, (_, part) => ({ part, more: part < 33, members: [[`${part}`, value]] }))
   await insic('import', fileOf(...parts.map((part) => ({ key: 'a', type: 'hash', ...part }))))
   const { code, stdout } = await insic('export')
-  const members = stdout.split(/(?<=\n)/).flatMap((line) => (JSON.parse(line) as { members: string[][] }).members)
+  const members = parseExport(stdout).lines.flatMap((line) => line['members'] as string[][])
   expect([code, new Set(members.filter((one) => one[1] === value).map(([field]) => field)).size]).toEqual([0, 34])
 })
 
-test('an export lists the collections that Redis commands cannot reach', async () => {
+test('an export has the collections that Redis commands cannot reach', async () => {
   await insic('import', fileOf(list('a', '1')))
   await chooseCache(node.services, token, [0])
-  expect(await insic('export')).toMatchObject({
-    code: 1,
-    stderr: expect.stringContaining('Not exported:\n  collection in a cache database: 1 ("a")'),
-  })
+  expect(parseExport((await insic('export')).stdout).lines).toEqual([list('a', '1', { db: 0 })])
 })
 
 test.each([
@@ -170,22 +150,12 @@ test('an import from a file warns once if Redis clients will not see the strings
   expect((await insic('import --db 1', fileOf({ key: 'a', value: 'x' }))).stderr).toMatch(warning)
 })
 
-test('an export warns about files and the cache', async () => {
-  await insic('cache set a 1')
-  const insi = connect(`http://127.0.0.1:${node.port('public')}`, token)
-  for (const key of ['a', 'b/c']) await insi.blobs.set(key, 'x')
-  insi.close()
-  for (const line of ['export', 'export --db 1', '-o json export'])
-    expect(await insic(line)).toMatchObject({ code: 0, stderr: expect.stringMatching(/cache export.*\n.*2 files are/) })
-  expect((await insic('export --prefix b')).stderr).toMatch(/^Warning: 1 file is/)
-})
-
-test('an export of the cache says how to delete what remains in a database that became durable', async () => {
+test('an export of the cache has what remains in a database that became durable, until that is deleted', async () => {
   await insic('cache import', fileOf(list('a', 'old')))
   await chooseCache(node.services, token, [])
   await insic('import --db 1', fileOf(list('a', 'new')))
-  expect(await insic('cache export')).toMatchObject({ code: 0, stderr: expect.stringContaining('delete-range') })
+  expect(parseExport((await insic('cache export')).stdout).lines).toEqual([list('a', 'old', { db: 1, space: 'cache' })])
   await insic('cache delete-range * --all --yes --db 1')
-  expect(await insic('cache export')).toEqual({ code: 0, stdout: '', stderr: '' })
+  expect(entriesText((await insic('cache export')).stdout)).toBe('')
   expect((await insic('redis --db 1 LINDEX a 0')).stdout).toBe('new\n')
 })

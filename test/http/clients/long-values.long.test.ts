@@ -5,6 +5,7 @@ import { isPage } from '../../../src/state/collection-records.ts'
 import { salvageState } from '../../../src/state/salvage/salvage.ts'
 import { PREFIXES } from '../../../src/storage/keyspace.ts'
 import { eventually } from '../../support/eventually.ts'
+import { parseExport } from '../../support/exports.ts'
 import { LONG_TEXT, expectLongValues, storeLongValues } from '../../support/large-collections.ts'
 import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-store.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
@@ -108,7 +109,9 @@ test('an export can be imported', async () => {
   }
   await expectLongValues(await node.connect(other))
   const { stdout } = await insic(other, 'export --db 2')
-  expect(stdout.split(BYTES.toString('base64')).length).toBe(3)
+  const parts = parseExport(stdout).lines.filter(({ type }) => type === 'string')
+  const string = parts.map(({ encoding = 'utf8', value }) => Buffer.from(value as string, encoding as BufferEncoding))
+  expect([BYTES.equals(Buffer.concat(string)), stdout.split(BYTES.toString('base64')).length]).toEqual([true, 2])
 })
 
 test('a salvage keeps them, unless a piece is damaged', async () => {

@@ -6,9 +6,11 @@ import { once } from 'node:events'
 import { open, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { Readable } from 'node:stream'
 import { text as streamText } from 'node:stream/consumers'
 import { must } from '../../../src/base/assert.ts'
 import { delay, systemClock } from '../../../src/base/clock.ts'
+import { EXPORT_HEADER, EXPORT_VERSION } from '../../../src/contract/export-format.ts'
 import { BATCH_COMMANDS_MAX } from '../../../src/contract/limits.ts'
 import { STREAM_ENDS } from '../../../src/contract/stream-ends.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -87,24 +89,50 @@ test('it is not an error if the reader closes the pipe early', async () => {
   expect(started.stderr).toBe('')
 })
 
-test.each([['export'], ['iterate', 'entries', '', '--all']])(
-  '%s waits for a slow reader instead of filling the memory',
-  async (...words) => {
-    const entries = [{ key: 'k', value: 'x'.repeat(1024 * 1024), revision: 1, expires_at: null }]
-    const own = { kind: 'entity', entity: 'shop', permissions: null, spaces: null, key_prefixes: null, topics: null }
-    server.script = ({ path: asked }) => json(asked.endsWith('/keys/own') ? own : { entries, next: 'k', as_of: 1 })
-    server.requests.length = 0
-    const started = start(words)
-    started.child.stdout?.pause()
-    await eventually('the first request', () => server.requests[0])
-    await delay(systemClock, 1_000)
-    expect(server.requests.length).toBeLessThan(4)
-    started.child.stdout?.resume()
-    await eventually('it continues', () => (server.requests.length > 4 ? true : undefined))
-    started.child.kill('SIGKILL')
-    await started.ended
-  },
-)
+test('iterate waits for a slow reader instead of filling the memory', async () => {
+  const entries = [{ key: 'k', value: 'x'.repeat(1024 * 1024), revision: 1, expires_at: null }]
+  server.script = () => json({ entries, next: 'k', as_of: 1 })
+  server.requests.length = 0
+  const started = start(['iterate', 'entries', '', '--all'])
+  started.child.stdout?.pause()
+  await eventually('the first request', () => server.requests[0])
+  await delay(systemClock, 1_000)
+  expect(server.requests.length).toBeLessThan(4)
+  started.child.stdout?.resume()
+  await eventually('it continues', () => (server.requests.length > 4 ? true : undefined))
+  started.child.kill('SIGKILL')
+  await started.ended
+})
+
+test('export waits for a slow reader instead of filling the memory', async () => {
+  const header = EXPORT_HEADER.toWire({
+    version: EXPORT_VERSION,
+    tenant: 'shop',
+    clusterId: 'cluster',
+    insiVersion: '0.9.0',
+    createdAt: '2026-11-22T19:11:15.601Z',
+    cacheDatabases: [],
+    covers: [],
+  })
+  const line = `{"key":"k","db":0,"value":"${'x'.repeat(1024 * 1024)}"}\n`
+  // The kernel's buffers take some megabytes.
+  const bufferedLinesMax = 48
+  let sentCount = 0
+  function* endless(): Generator<string> {
+    yield `${JSON.stringify(header)}\n`
+    for (; ; sentCount += 1) yield line
+  }
+  server.script = () => (response) => void Readable.from(endless(), { highWaterMark: 1 }).pipe(response)
+  const started = start(['export'])
+  const stdout = must(started.child.stdout, 'stdout is a pipe').removeAllListeners('data').pause()
+  await eventually('the first output', () => stdout.readableLength > 0 || undefined)
+  await delay(systemClock, 1_000)
+  expect(sentCount).toBeLessThan(bufferedLinesMax)
+  stdout.resume()
+  await eventually('it continues', () => sentCount > bufferedLinesMax || undefined)
+  started.child.kill('SIGKILL')
+  await started.ended
+})
 
 test('a blob can be read in part', async () => {
   server.script = () => ({ status: 200, text: 'x'.repeat(1024 * 1024) })

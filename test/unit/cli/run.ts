@@ -1,4 +1,5 @@
 // Runs insic commands within the test process and captures their output.
+import { StringDecoder } from 'node:string_decoder'
 import { systemClock } from '../../../src/base/clock.ts'
 import { runCli } from '../../../src/cli/main.ts'
 
@@ -39,10 +40,12 @@ export async function run(
 ): Promise<Ran> {
   let stdout = ''
   let stderr = ''
+  // A write can end within a character.
+  const decoder = new StringDecoder()
   const code = await (options.program ?? runCli)(words, {
     stdout: {
       write: (text) => {
-        stdout += decoded(text)
+        stdout += decoder.write(text)
         options.onStdout?.(stdout)
       },
       isTTY: options.isColored ?? options.isTerminal ?? options.columns !== undefined,
@@ -70,5 +73,5 @@ export async function run(
     interruption: () => options.interruption ?? new AbortController().signal,
     clock: { ...systemClock, nowMs: () => 1_700_000_000_000 },
   })
-  return { code, stdout, stderr }
+  return { code, stdout: stdout + decoder.end(), stderr }
 }
