@@ -46,6 +46,7 @@ async function create(request: KeyRequest, token = owner): Promise<NewKey> {
 const EXAMPLES: Readonly<Record<string, unknown>> = {
   operations: [{ op: 'set', key: GOOD.key, value: '1' }],
   compare: [{ op: 'exists', key: GOOD.key }],
+  content_type: 'text/plain',
 }
 /** Sends a valid request for `route`. Streams are not upgraded, so an allowed one answers 426. */
 function use(route: Route, token: string): Promise<Answer> {

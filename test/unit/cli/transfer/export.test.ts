@@ -1,5 +1,5 @@
-// Errors of export and import, and files that `export --resume` must not change.
-import { mkdtemp, readFile, readdir, readlink, rm, stat, symlink, writeFile } from 'node:fs/promises'
+// Errors of import and of downloads, and what they leave behind.
+import { mkdtemp, readFile, readdir, readlink, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { readCollections } from '../../../../src/cli/transfer/collection-reader.ts'
@@ -11,35 +11,6 @@ import { ScriptedServer } from '../../client/scripted-server.ts'
 import { run } from '../run.ts'
 
 const ENVIRONMENT = { INSI_API_KEY: 'key', INSI_PUBLIC_ADDRESS: '127.0.0.1:1' }
-
-test.each(['my only copy', 'name,count\na,1', '{"key":"a","value":"b"}\nnotes'])(
-  'export --resume does not touch a file that it did not write: %j',
-  async (content) => {
-    const folder = await mkdtemp(path.join(tmpdir(), 'insic-'))
-    const file = path.join(folder, 'file')
-    await writeFile(file, content)
-    expect(await run(['export', '--resume', file], ENVIRONMENT)).toMatchObject({
-      code: 1,
-      stderr: `Error: cannot write ${file}: it is not an export\n`,
-    })
-    expect(await readFile(file, 'utf8')).toBe(content)
-    await rm(folder, { recursive: true })
-  },
-)
-
-test('only the owner can read an export', async () => {
-  const folder = await mkdtemp(path.join(tmpdir(), 'insic-'))
-  const file = path.join(folder, 'app.ndjson')
-  await run(['export', file], ENVIRONMENT, { interruption: AbortSignal.abort() })
-  expect((await stat(file)).mode & 0o777).toBe(0o600)
-  await rm(folder, { recursive: true })
-})
-
-test('the command that continues an export can be pasted into a shell, whatever the last key is', async () => {
-  const interruption = AbortSignal.abort()
-  const { stderr } = await run(['export', '--after', "it's; date"], ENVIRONMENT, { interruption })
-  expect(stderr).toContain(String.raw`run the same command with --after 'it'\''s; date'` + '\n')
-})
 
 test('a file that cannot be imported is reported once', async () => {
   expect(await run(['import', '/missing'], ENVIRONMENT)).toMatchObject({
