@@ -1,4 +1,5 @@
 // A new tenant has no cache databases, and no change of that setting hides a key from Redis clients.
+import { spawnSync } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import type { AdminClient } from '../../src/client/admin-client.ts'
 import { insiError } from '../../src/contract/errors.ts'
@@ -147,6 +148,15 @@ describe('a change of the setting', () => {
       const found = await inDatabase(key, number, ['RPOP', 'jobs'], ['GET', binary], ['PERSIST', 'timed'])
       expect(found).toEqual([`${number}`, `${number}`, 1])
     }
+  })
+
+  test('has commands that cannot replace the saved keys with an empty export if they are repeated', async () => {
+    const key = await node.http.createKey()
+    await inDatabase(key, 1, ['SET', 'k', 'cached'])
+    const message = await choose(key, []).then(String, (error: Error) => error.message)
+    const script = `insic() { echo "$@"; }; ${message.split('`')[1]}`
+    const follow = (): string => spawnSync('sh', ['-c', script], { cwd: node.http.directory, encoding: 'utf8' }).stdout
+    expect([follow(), follow()]).toEqual([expect.stringContaining('export'), ''])
   })
 
   test('says what the commands mean for HTTP clients, and first saves the keys that they would replace', async () => {

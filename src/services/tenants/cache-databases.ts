@@ -56,11 +56,13 @@ function notEmpty(hidden: readonly Database[], shown: readonly Database[], toBit
     databases.map(({ number, space }) => `${step(space === 'cache', number)} --db ${number}`)
   const replaced = shown.filter(({ number }) => hidden.some((one) => one.number === number))
   const steps = [
-    ...each(replaced, (isCache, number) => `${exportOf(isCache)} db${number}-replaced.ndjson`),
-    ...each(hidden, (isCache, number) => `${exportOf(isCache)} db${number}.ndjson`),
+    // It fails the second time, when an export of the emptied database would replace the only copy of its keys.
+    'mkdir moved',
+    ...each(replaced, (isCache, number) => `${exportOf(isCache)} moved/db${number}-replaced.ndjson`),
+    ...each(hidden, (isCache, number) => `${exportOf(isCache)} moved/db${number}.ndjson`),
     ...each(hidden, (isCache) => `${insicFor(isCache)} delete-range '*' --all --yes --key-encoding escaped`),
     settingsCommandFor(toBits),
-    ...each(hidden, (isCache, number) => `${insicFor(!isCache)} import db${number}.ndjson`),
+    ...each(hidden, (isCache, number) => `${insicFor(!isCache)} import moved/db${number}.ndjson`),
   ]
   const effects = [
     ...hidden.map(({ number, space }) =>
