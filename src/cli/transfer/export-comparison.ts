@@ -4,6 +4,8 @@ import type { ExportOptions } from '../../client/export.ts'
 import { orMissing } from '../../client/key-values.ts'
 import { decodeKey } from '../../contract/encoded-key.ts'
 import type { ExportScope } from '../../contract/export-format.ts'
+import { DATABASE_COUNT } from '../../contract/limits.ts'
+import { invalidArgument } from '../command.ts'
 import { textOf } from '../text-input.ts'
 import { readExport } from './export-reader.ts'
 import { ExportPlaces } from './export-places.ts'
@@ -25,6 +27,7 @@ export class ExportComparison {
   readonly #covers: readonly ExportScope[]
   readonly #startMs: number
   readonly #found = new KeyRecords<Found>((one) => (one.isFile ? `file ${one.key}` : idOfKey(one)))
+  #hasOriginals = false
   #isReadable: (key: Found) => boolean = () => false
 
   constructor(target: Target, report: ImportReport, covers: readonly ExportScope[]) {
@@ -44,12 +47,13 @@ export class ExportComparison {
       const { db, file, key, keyEncoding, space } = entry
       const found = { side, isFile: file !== undefined, space, db, key, keyEncoding, ...summary }
       if (side === 'original' || isCovered(found)) this.#found.add(found)
+      this.#hasOriginals ||= side === 'original'
       if (side === 'original' && this.#report.isComparing) this.#report.comparedCount += 1
     }
   }
 
-  /** Reads the tenant at one moment, with an export of its own. */
-  async readCopy(signal: AbortSignal): Promise<void> {
+  /** Reads the tenant at one moment, with an export of its own. Extra keys can be anywhere, so finding them needs all rights to read. */
+  async readCopy(signal: AbortSignal, seeksExtras: boolean): Promise<void> {
     if (this.#covers.length === 0) return
     const bytes = this.#target.insi.export({ ...optionsFor(this.#covers), signal })
     const { entries, header } = await readExport(textOf(Readable.from(bytes, { objectMode: false })))
@@ -57,6 +61,10 @@ export class ExportComparison {
     const record = this.recorder('copy')
     this.#isReadable = coverageOf(header.covers)
     for await (const entry of entries) record(place(entry))
+    if (seeksExtras && !this.#covers.every((scope) => isWithin(scope, header.covers)))
+      throw invalidArgument(
+        'the API key cannot read all that the export covers, so it cannot find the keys that only Insi has. Use another API key, or --extra keep',
+      )
   }
 
   /** Call it once both sides are complete. */
@@ -79,6 +87,8 @@ export class ExportComparison {
       copy !== undefined && (original?.endMs ?? 0) <= nowMs() ? [copy] : [],
     )
     for (const batch of inBatches(extras)) {
+      if (!this.#hasOriginals)
+        throw invalidArgument('the export is empty, so --extra delete deletes nothing. Check its tenant and its prefix')
       const { files = [], keys = [] } = Object.groupBy(batch, ({ isFile }) => (isFile ? 'files' : 'keys'))
       await deleteKeys(this.#target, keys)
       this.#report.deletedCount += keys.length
@@ -112,6 +122,16 @@ function optionsFor(scopes: readonly ExportScope[]): ExportOptions {
       keys: all((one) => one.keys),
     }),
   }
+}
+
+function isWithin({ db, keys, prefixes, space }: ExportScope, scopes: readonly ExportScope[]): boolean {
+  const nameOf = (key: string): string => nameOfKey({ key, keyEncoding: 'escaped' })
+  return (db === null ? Array.from({ length: DATABASE_COUNT }, (_, number) => number) : [db]).every((number) => {
+    const here = scopes.filter((one) => one.space === space && (one.db ?? number) === number)
+    const starts = here.flatMap((one) => one.prefixes).map(nameOf)
+    const hasStart = (key: string): boolean => starts.some((start) => nameOf(key).startsWith(start))
+    return prefixes.every(hasStart) && keys.every((key) => hasStart(key) || here.some((one) => one.keys.includes(key)))
+  })
 }
 
 /** Returns a function that says whether a key is in one of the scopes. */

@@ -24,7 +24,7 @@ const LINE_CHARS_MAX = 400 * 1024 * 1024
 
 export const damagedExport = (problem: string): Error =>
   invalidArgument(
-    `${problem}. Export again. To import an export that you have edited, remove its first and last line: sed '1d;$d' FILE | insic import`,
+    `${problem}. Export again. To import an export that you have edited, remove its first and last line: sed '/^{"insi_export/d' FILE | insic import`,
   )
 
 /** The advice for an edited export would import a part of this one without an error. */

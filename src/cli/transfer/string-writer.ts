@@ -1,4 +1,5 @@
 // Stores the strings of an import and deletes keys, in batches if they fit.
+import { escapeBytes } from '../../base/escaped-bytes.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { bytesOf } from '../../client/bytes.ts'
 import { ClientError, TooLargeReply, isErrorReply } from '../../client/errors.ts'
@@ -12,6 +13,8 @@ import { shortKey } from './left-out.ts'
 
 /** Length of the keys and values in a batch. Well below the limits of the API, because a character can take six bytes of JSON. */
 export const BATCH_CHARS_MAX = 1024 * 1024
+
+const EMPTY_KEY = { key: escapeBytes(Buffer.alloc(0)), keyEncoding: 'escaped' } as const
 
 /** The HTTP status or code of errors that a single entry can cause. */
 const ENTRY_ERRORS: ReadonlySet<number | string> = new Set([400, 403, 413, 'INVALID_ARGUMENT'])
@@ -75,7 +78,9 @@ async function storeLong(target: Target, entry: PlacedEntry, stored: Set<PlacedE
 
 async function storeOne(target: Target, entry: PlacedEntry, stored: Set<PlacedEntry>): Promise<void> {
   const { insi, signal } = target
-  const { db, encoding, key, keyEncoding, space, value } = entry
+  const { db, encoding, space, value } = entry
+  // The client refuses empty text as a key.
+  const { key, keyEncoding } = entry.key === '' && entry.keyEncoding !== undefined ? EMPTY_KEY : entry
   const store = (space === 'cache' ? insi.cache : insi.values).in({ db, keyEncoding })
   const set = (): Promise<unknown> =>
     store.set(key, encoding === undefined ? value : bytesOf(entry), { signal, ttlMs: target.ttlOf(entry) })

@@ -85,7 +85,9 @@ describe('an export that is not whole', () => {
 
   test('can be imported in the way that the error describes', async () => {
     const edited = whole.replace('"value":"1"', '"value":"2"')
-    expect(await target.insic('import', edited)).toMatchObject(failure("remove its first and last line: sed '1d;$d'"))
+    expect(await target.insic('import', edited)).toMatchObject(
+      failure(`remove its first and last line: sed '/^{"insi_export/d'`),
+    )
     expect(await target.output('import', withoutEnds(edited))).toBe('Imported 3 entries and 1 file.\n')
     expect(await contentOf(target)).toBe(withoutEnds(edited))
   })
@@ -167,6 +169,20 @@ describe('the databases', () => {
     await target.output('settings set --cache-databases 1,3')
     await target.output('import', whole)
   })
+})
+
+test('the empty key is imported, also if it is alone or replaces a collection', async () => {
+  await source.insi.redis(['SET', '', 'value'])
+  await target.insi.redis(['RPUSH', '', 'member'])
+  await target.output('import', await source.output('export'))
+  expect(await target.insi.redis(['GET', ''])).toBe('value')
+})
+
+test('an edited export warns if Redis clients will not see its cache', async () => {
+  await source.output('cache set a 1')
+  await target.output('settings set --cache-databases none')
+  const { stderr } = await target.insic('import', await contentOf(source))
+  expect(stderr).toContain('Redis clients will not see these keys, because their database 1 is durable')
 })
 
 test('entries of the cache do not get its default TTL', async () => {
@@ -256,6 +272,7 @@ describe('a comparison with an export', () => {
     using reader = new InsicTenant(node, (await source.insi.keys.create('a', { keyPrefixes: ['a:'] })).key)
     await target.output('import --extra delete', await reader.output('export'))
     expect(await extras()).toEqual(['b:new', 'b:new', 'b:new'])
+    await source.output('cache set b:2 1')
     await target.output('cache import --extra delete', await source.output('cache export --prefix b:'))
     expect(await extras()).toHaveLength(2)
     await target.output('import --extra delete', whole)
@@ -264,10 +281,31 @@ describe('a comparison with an export', () => {
 
   test('does not claim that keys which the API key cannot read are the same', async () => {
     using reader = new InsicTenant(node, (await target.insi.keys.create('a', { keyPrefixes: ['a:'] })).key)
-    expect(await reader.insic('import --compare', whole)).toMatchObject({
+    expect(await reader.insic('import --compare --extra keep', whole)).toMatchObject({
       code: 1,
       stdout: expect.stringContaining('not readable: 2 ("b:1", "b:1")'),
     })
+  })
+
+  test('does not claim that there are no extra keys where the API key cannot look', async () => {
+    await source.output('delete b:1')
+    await source.insi.blobs.delete('b:1')
+    const rights = { permissions: ['read', 'write', 'manage'], keyPrefixes: ['a:'] } as const
+    using limited = new InsicTenant(node, (await target.insi.keys.create('a', rights)).key)
+    const [all, part] = [await source.output('export'), await source.output('export --prefix a:')]
+    for (const flags of ['--compare', '--extra delete']) {
+      expect(await limited.insic(`import ${flags}`, all)).toMatchObject(failure('cannot read all'))
+      await limited.output(`import ${flags}`, part)
+    }
+    await limited.output('import --compare --extra keep', all)
+  })
+
+  test('deletes nothing for an empty export, which may be of the wrong tenant', async () => {
+    using other = new InsicTenant(node, await node.createKey())
+    const empty = await other.output('export')
+    await other.output('import --extra delete', empty)
+    expect(await target.insic('import --extra delete', empty)).toMatchObject(failure('export is empty'))
+    expect(await contentOf(target)).toBe(withoutEnds(whole))
   })
 })
 
