@@ -4,6 +4,7 @@ import { promisify } from 'node:util'
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
 import { eventually } from '../support/eventually.ts'
+import { parseExport } from '../support/exports.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { Chromium } from './chromium.ts'
 import type { Page } from './chromium.ts'
@@ -422,6 +423,54 @@ test('many keys can get a TTL at once', async () => {
   await shows(page, 'from temporary:1 to temporary:3')
   await submit(page, { ttl: '2h' })
   await becomes('they expire', async () => ((await insi.values.getEntry('temporary:3'))?.ttlMs ?? null) !== null)
+})
+
+describe('an export', () => {
+  /** Chooses the keys and groups with the prefix. Files are kept in `saved` instead of being downloaded. */
+  async function prepared(): Promise<Page> {
+    await insi.values.set('copy:id', '12345678901234567890')
+    await insi.values.set('copy-not', 'x')
+    for (const key of ['copy:jobs:a', 'copy:jobs:b']) await insi.redis(['RPUSH', key, 'é'])
+    const page = await opened('#page=values&prefix=copy%3A')
+    await shows(page, 'jobs:')
+    await page.run(`
+      window.saved = []
+      URL.createObjectURL = (file) => (saved.push(file), 'javascript:')
+      document.querySelector('.chosen input').click()`)
+    await press(page, 'Export')
+    await shows(page, 'at one moment')
+    return page
+  }
+  const start = (page: Page) => page.run("document.querySelector('dialog form').requestSubmit()")
+  afterEach(() => insi.redis(['DEL', 'copy:jobs:a', 'copy:jobs:b']))
+
+  test('has the chosen keys, and is complete', async () => {
+    const page = await prepared()
+    await start(page)
+    await becomes('it is saved', async () => (await page.run('return saved.length')) === 1)
+    const { lines } = parseExport(String(await page.run('return saved[0].text()')))
+    expect(new Set(lines)).toEqual(
+      new Set([
+        { key: 'copy:id', db: 0, value: '12345678901234567890' },
+        { key: 'copy:jobs:a', db: 0, type: 'list', members: [['é']] },
+        { key: 'copy:jobs:b', db: 0, type: 'list', members: [['é']] },
+      ]),
+    )
+  })
+
+  test('is not saved if it is cut', async () => {
+    const page = await prepared()
+    await page.run(String.raw`
+      const original = fetch
+      window.fetch = async (...args) => {
+        const response = await original(...args)
+        if (!new URL(response.url).pathname.endsWith('/export')) return response
+        return new Response((await response.text()).replace(/.*\n$/, ''), response)
+      }`)
+    await start(page)
+    await shows(page, 'ended before it was complete')
+    expect(await page.run('return saved.length')).toBe(0)
+  })
 })
 
 test('a key that is not text can be found in its database, opened and deleted', async () => {

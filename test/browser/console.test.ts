@@ -195,7 +195,6 @@ test('root restores a tenant from a backup file, next to the live one and in its
   const restoredKey = String(await page.run("return document.querySelector('dialog code').textContent"))
   expect(await insi.withKey(restoredKey).values.get('restored')).toBe('old')
   expect(await insi.values.get('restored')).toBe('new')
-  await insi.withKey(cluster.rootKey).entities.delete(restoredKey)
 
   await page.run("document.querySelector('dialog .close').click()")
   await eventually('the dialog is closed', async () =>
@@ -203,6 +202,9 @@ test('root restores a tenant from a backup file, next to the live one and in its
   )
   await press(page, 'Restore')
   await choose(page, backup)
+  await page.run("document.querySelector('dialog form').requestSubmit()")
+  await shows(page, 'Nothing was restored')
+  await insi.withKey(cluster.rootKey).entities.delete(restoredKey)
   await page.run("document.querySelectorAll('dialog [type=radio]')[1].click()")
   await shows(page, 'To confirm')
   await page.run(`
