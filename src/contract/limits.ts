@@ -188,8 +188,9 @@ export const EXPIRY_POLL_INTERVAL_MS = 250
 /** Exports in progress on a node. */
 export const EXPORTS_MAX = 8
 export const EXPORTS_PER_TENANT_MAX = 2
-/** The prefixes that a request for an export can name, and the keys. */
+/** The prefixes and keys that a request for an export names. Each counts once for every scope in the first line, which repeats them. */
 export const EXPORT_NAMES_MAX = 10_000
+export const EXPORT_NAMES_BYTES_MAX = 512 * 1024
 export const EXPORT_BODY_BYTES_MAX = 1024 * 1024
 /** For the rate limits, an export counts as one request for each page of this size. */
 export const EXPORT_BYTES_PER_REQUEST = ITERATE_PAGE_BYTES_MAX

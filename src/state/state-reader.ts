@@ -149,8 +149,12 @@ export class StateReader {
   /** Like freeze(), but for reading all of it. The keys of the values also have the blobs. Must be closed. */
   pin(space: Space, tenantId: TenantId): PinnedKeys {
     const source = this.#readerOf(space)
-    const { store } = source.#current()
-    return new PinnedKeys(store, tenantId, (error) => source.#current().store === store && source.#onFailure(error))
+    const state = source.#current()
+    return new PinnedKeys(
+      state,
+      tenantId,
+      (error) => source.#current().store === state.store && source.#onFailure(error),
+    )
   }
 
   /** How far the large commits in a space are. */

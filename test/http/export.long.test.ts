@@ -179,6 +179,15 @@ describe('it fails, and says why,', () => {
     expect(await failureOf(await stall())).toMatchObject({ insi_export_error: 'VALUE_LOST' })
   })
 
+  test('if damage hides a key', async () => {
+    await start()
+    for (const key of ['order', 'stock']) await insi.values.set(key, '1')
+    const { tenantId } = node.http.state.reader.tenantsNamed('test')[0]!
+    const key = dataKey(PREFIXES.value, tenantId, Buffer.from('stock'))
+    await node.http.state.loaded.store.batch([{ type: 'del', key }], { sync: false })
+    await expect(exported()).rejects.toMatchObject({ code: 'VALUE_LOST' })
+  })
+
   test('if no node can read a file', async () => {
     await start()
     await insi.blobs.set('invoice', 'content')
@@ -243,6 +252,41 @@ test('a reader that is idle loses its slot, and does not get a complete response
   const response = await stall()
   await untilEnded()
   await expect(textOf(response)).rejects.toThrow()
+})
+
+test('a reader that is slow but steady gets all of it', async () => {
+  let aheadMs = 0
+  const timers = new Map<() => void, number>()
+  const after: Clock['after'] = (ms, callback, ...rest) => {
+    if (ms !== 600_000) return systemClock.after(ms, callback, ...rest)
+    timers.set(callback, aheadMs + ms)
+    return { cancel: () => void timers.delete(callback) }
+  }
+  await start({ clock: { ...systemClock, after }, config: 'limits:\n  answerTimeout: 10m' })
+  await addBallast()
+  const chunks: Buffer[] = []
+  for await (const chunk of await stall()) {
+    chunks.push(chunk)
+    aheadMs += 60_000
+    for (const [callback, dueMs] of timers) if (dueMs <= aheadMs) callback()
+  }
+  expect(parseExport(String(Buffer.concat(chunks))).end['entries']).toBe(4)
+})
+
+test('the users and devices of an application leave a slot to their tenant, and half of the slots to all tenants', async () => {
+  await start()
+  const rights = { permissions: ['read'], keyPrefixes: ['ballast:'] } as const
+  const statuses = []
+  let owner = token
+  for (let count = 0; count <= EXPORTS_MAX / 2; count += 1) {
+    owner = await node.http.createKey()
+    await addBallast(insi.withKey(owner))
+    const { key } = await insi.withKey(owner).keys.create('device', rights)
+    statuses.push((await stall(key)).statusCode, (await stall(key)).statusCode)
+  }
+  expect(statuses).toEqual([200, 503, 200, 503, 200, 503, 200, 503, 503, 503])
+  const { key } = await insi.withKey(owner).keys.create('nightly', { permissions: ['read'] })
+  for (const one of [owner, key]) expect((await stall(one)).statusCode).toBe(200)
 })
 
 test('stalled exports take neither the slots of other tenants, nor that of the backup, nor keep the files of others', async () => {

@@ -173,6 +173,19 @@ test.each<[string, unknown]>([
   expect((await call(query, body)).status).toBe(400)
 })
 
+test('the names of a request are limited in total, because the first line repeats them for each space and database', async () => {
+  const allow = [{ keyPrefixes: ['a'] }, { keyPrefixes: ['b'], db: 3 }].map((rule) => ({
+    permissions: ['read'] as const,
+    ...rule,
+  }))
+  const user = insi.withKey(await insi.keys.createToken({ allow, ttlMs: 3_600_000 }))
+  const names = (count: number, length: number) => Array.from({ length: count }, (_, at) => `a${at}:`.padEnd(length))
+  for (const options of [{ keys: names(1_000, 0) }, { prefixes: names(100, 1_000) }]) {
+    await expect(exported(options, user)).rejects.toMatchObject({ code: 'INVALID_PARAMETER' })
+    expect((await exported({ ...options, db: 0 }, user)).lines).toEqual([])
+  }
+})
+
 test('the client does not take an empty list for everything', async () => {
   for (const options of [{ keys: [] }, { prefixes: [], keys: [] }, { spaces: [] }])
     await expect(exported(options)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })

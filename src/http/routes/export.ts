@@ -1,6 +1,5 @@
 // The route that exports a tenant.
 import { delay } from '../../base/clock.ts'
-import { LimitError } from '../../base/errors.ts'
 import { EXPORT_CONTENT_TYPE } from '../../contract/export-format.ts'
 import { EXPORT } from '../../contract/export-route.ts'
 import { SPACES } from '../../contract/grant.ts'
@@ -49,8 +48,8 @@ function askedPartOf(ctx: RequestContext): AskedPart {
   return { spaces, db, prefixes: prefixes ?? [], keys: keys ?? [] }
 }
 
-/** answerErrors() ends an export that fails after it has begun. */
-async function sendExport(ctx: RequestContext, { clock, config, readRows, services }: HttpDeps): Promise<void> {
+/** answerErrors() ends an export that fails after it has begun. ConnectionGuard disconnects an idle reader. */
+async function sendExport(ctx: RequestContext, { clock, readRows, services }: HttpDeps): Promise<void> {
   const { req, res, state } = ctx
   const asked = askedPartOf(ctx)
   const sendHead = () => res.writeHead(200, streamHeaders(ctx, EXPORT_CONTENT_TYPE))
@@ -67,15 +66,9 @@ async function sendExport(ctx: RequestContext, { clock, config, readRows, servic
       if (res.write(chunk)) return
       const drained = Promise.withResolvers<void>()
       const onAbort = (): void => drained.reject(signal.reason)
-      const timer = clock.after(config.limits.answerTimeoutMs, () =>
-        drained.reject(new LimitError('unreadTime', 'REQUEST_TIMEOUT', 'The client has stopped reading the export')),
-      )
       res.once('drain', drained.resolve)
       signal.addEventListener('abort', onAbort)
-      await drained.promise.finally(() => {
-        timer.cancel()
-        signal.removeEventListener('abort', onAbort)
-      })
+      await drained.promise.finally(() => signal.removeEventListener('abort', onAbort))
     },
     pay: (signal) =>
       state.ticket.takeRateTokens('data', 1, async (denial) => {

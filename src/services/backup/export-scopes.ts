@@ -1,10 +1,11 @@
 // Decides what an export covers: the keys that were asked for, as far as the caller may read them.
+import { LimitError } from '../../base/errors.ts'
 import { escapeBytes } from '../../base/escaped-bytes.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { ExportScope } from '../../contract/export-format.ts'
 import type { GrantSpace, Rule } from '../../contract/grant.ts'
-import { DATABASE_COUNT } from '../../contract/limits.ts'
+import { DATABASE_COUNT, EXPORT_NAMES_BYTES_MAX, EXPORT_NAMES_MAX } from '../../contract/limits.ts'
 import { shownKey } from '../../state/apply/records.ts'
 import { storedKeyOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
@@ -33,7 +34,7 @@ export interface Scope extends Names {
   readonly db: number | null
 }
 
-/** Throws PERMISSION_DENIED if the caller may read nothing of it, or nothing of one of its prefixes or keys. */
+/** Throws PERMISSION_DENIED if the caller may read nothing of it, or nothing of one of its prefixes or keys, and INVALID_PARAMETER if it names too many. */
 export function scopesOf(caller: Caller, { db, keys, prefixes, spaces }: AskedPart): Scope[] {
   const asked = { prefixes: prefixes.map(latin1Of), keys: keys.map(latin1Of) }
   const readable = spaces.flatMap((space) => {
@@ -47,6 +48,7 @@ export function scopesOf(caller: Caller, { db, keys, prefixes, spaces }: AskedPa
       return { space, db: number, ...allowed.reduce(common, { prefixes: [''], keys: [] }) }
     })
   })
+  requireFewNames([...prefixes, ...keys], readable.filter((one) => !isEmpty(one)).length)
   const all = outermost({
     prefixes: readable.flatMap((one) => one.prefixes),
     keys: readable.flatMap((one) => one.keys),
@@ -69,6 +71,16 @@ export const isCovered = (scopes: readonly Scope[], { number, space }: Database,
 export function describedScope({ db, keys, prefixes, space }: Scope): ExportScope {
   const escaped = (name: string): string => escapeBytes(Buffer.from(name, 'latin1'))
   return { space, db, prefixes: prefixes.map((prefix) => prefix && escaped(prefix)), keys: keys.map(escaped) }
+}
+
+function requireFewNames(names: readonly Buffer[], scopeCount: number): void {
+  const [countMax, bytesMax] = [EXPORT_NAMES_MAX / scopeCount, EXPORT_NAMES_BYTES_MAX / scopeCount]
+  if (names.length <= countMax && names.reduce((sum, { length }) => sum + length, 0) <= bytesMax) return
+  throw new LimitError(
+    'exportNames',
+    'INVALID_PARAMETER',
+    `This export can name at most ${Math.floor(countMax)} prefixes and keys, with ${Math.floor(bytesMax / 1024)} KiB together. Ask for one space and one database to name more`,
+  )
 }
 
 function namesOf(rules: readonly Rule[]): Names {

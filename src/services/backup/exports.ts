@@ -13,6 +13,7 @@ import { BOTH_SPACES, EXPORTS_MAX, EXPORTS_PER_TENANT_MAX, EXPORT_BYTES_PER_REQU
 import { DEFAULT_CACHE_BITS, databaseOfKey, databasesInBits, nameOf } from '../../state/database-keys.ts'
 import type { PinnedKeys } from '../../state/snapshots/pinned-keys.ts'
 import type { StateMachine } from '../../state/state-machine.ts'
+import { hasAllKeys } from '../access/grants.ts'
 import type { NodeMemory } from '../admission/memory/node-memory.ts'
 import { UNITS } from '../admission/work.ts'
 import type { Parts } from '../parts.ts'
@@ -69,6 +70,9 @@ interface Moment {
 const close = async ({ cache, stored }: Moment): Promise<void> =>
   void (await Promise.all([stored.close(), cache?.close()]))
 
+/** An application can give each of its users or devices a token, or an API key for some of the keys. */
+const mayBeUser = (caller: Caller): boolean => usesSignedToken(caller) || !hasAllKeys(caller, 'read')
+
 export class ExportService {
   readonly #deps: ExportServiceDeps
   readonly #pins: Pins
@@ -124,11 +128,13 @@ export class ExportService {
     }
   }
 
-  /** Any user of an application can have a signed token, so tokens never take the last slot of their tenant. */
+  /** The users of applications only get half of the slots, so that they cannot prevent a nightly export. */
   #requireSlot(caller: Caller): void {
-    const own = [...this.#running.values()].filter(({ tenantId }) => tenantId === caller.tenantId)
-    const hasTokenSlot = !usesSignedToken(caller) || own.filter(usesSignedToken).length < EXPORTS_PER_TENANT_MAX - 1
-    if (this.count >= EXPORTS_MAX || own.length >= EXPORTS_PER_TENANT_MAX || !hasTokenSlot)
+    const all = [...this.#running.values()]
+    const isFull = (callers: readonly Caller[], share: number): boolean =>
+      callers.length >= share * EXPORTS_MAX ||
+      callers.filter(({ tenantId }) => tenantId === caller.tenantId).length >= share * EXPORTS_PER_TENANT_MAX
+    if (isFull(all, 1) || (mayBeUser(caller) && isFull(all.filter(mayBeUser), 1 / 2)))
       throw new LimitError('exports', 'OVERLOADED', 'Too many exports are in progress on this node')
   }
 

@@ -527,9 +527,17 @@ export const LIMITS = {
     reason: 'capacity',
     name: 'limit on the exports in progress on a node',
     size: () =>
-      `${count(FIXED.EXPORTS_PER_TENANT_MAX)} for each tenant, one of them with a signed token, and ${count(FIXED.EXPORTS_MAX)} in total`,
+      `${count(FIXED.EXPORTS_PER_TENANT_MAX)} for each tenant and ${count(FIXED.EXPORTS_MAX)} in total. Tokens, and API keys that cannot read all keys, get half of each`,
     remedy: 'more nodes',
     effect: '`OVERLOADED`',
+  },
+  exportNames: {
+    reason: 'size',
+    name: 'limit on the prefixes and keys that an export names',
+    size: () =>
+      `${count(FIXED.EXPORT_NAMES_MAX)} with ${bytes(FIXED.EXPORT_NAMES_BYTES_MAX)} together. Each counts once for every item of "covers"`,
+    remedy: 'none',
+    effect: '`INVALID_PARAMETER`',
   },
   unreadTime: {
     reason: 'capacity',
