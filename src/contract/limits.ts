@@ -192,8 +192,6 @@ export const EXPORTS_PER_TENANT_MAX = 2
 export const EXPORT_NAMES_MAX = 10_000
 export const EXPORT_NAMES_BYTES_MAX = 512 * 1024
 export const EXPORT_BODY_BYTES_MAX = 1024 * 1024
-/** For the rate limits, an export counts as one request for each page of this size. */
-export const EXPORT_BYTES_PER_REQUEST = ITERATE_PAGE_BYTES_MAX
 
 /** Tenants that the purge driver or an insight page reads at a time. */
 export const TENANTS_PER_PAGE_MAX = 10_000

@@ -9,7 +9,7 @@ import { atOneMoment, heldEntriesOf } from '../../cache/cache-state.ts'
 import type { CacheState } from '../../cache/cache-state.ts'
 import { insiError } from '../../contract/errors.ts'
 import { EXPORT_END, EXPORT_HEADER, EXPORT_VERSION, ExportProof } from '../../contract/export-format.ts'
-import { BOTH_SPACES, EXPORTS_MAX, EXPORTS_PER_TENANT_MAX, EXPORT_BYTES_PER_REQUEST } from '../../contract/limits.ts'
+import { BOTH_SPACES, EXPORTS_MAX, EXPORTS_PER_TENANT_MAX, ITERATE_PAGE_BYTES_MAX } from '../../contract/limits.ts'
 import { DEFAULT_CACHE_BITS, databaseOfKey, databasesInBits, nameOf } from '../../state/database-keys.ts'
 import type { PinnedKeys } from '../../state/snapshots/pinned-keys.ts'
 import type { StateMachine } from '../../state/state-machine.ts'
@@ -193,7 +193,8 @@ export class ExportService {
       proof.add(chunk)
       this.#requireAccess(caller)
       await client.send(chunk, signal)
-      for (unpaidBytes += chunk.length; unpaidBytes > EXPORT_BYTES_PER_REQUEST; unpaidBytes -= EXPORT_BYTES_PER_REQUEST)
+      // For the rate limits, it counts like a list of the same size.
+      for (unpaidBytes += chunk.length; unpaidBytes > ITERATE_PAGE_BYTES_MAX; unpaidBytes -= ITERATE_PAGE_BYTES_MAX)
         await client.pay(signal)
       sentAtMs = clock.monotonicMs()
     }
