@@ -1,4 +1,5 @@
 // Writes a file that appears only when it is complete, with the mode of the file that it replaces.
+import { createWriteStream } from 'node:fs'
 import type { Stats } from 'node:fs'
 import { open, readlink, realpath, rename, rm, stat } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
@@ -11,9 +12,25 @@ import { systemRandom } from '../base/random.ts'
 const NEW_FILE_MODE = 0o666
 export const OWNER_ONLY = 0o600
 
-/** False for a pipe or a device, which cannot be replaced. */
+/** False for a pipe, a device, or a file that the shell has opened, such as /dev/fd/1. */
 export async function isReplaceable(file: string): Promise<boolean> {
-  return (await stat(file).catch(missingAsUndefined))?.isFile() ?? true
+  const found = await stat(file).catch(missingAsUndefined)
+  return found === undefined || (found.isFile() && (await descriptorOf(file)) === undefined)
+}
+
+/** Writes without a draft. A file that the shell has opened is not opened again, because that would empty it even after `>>`. */
+export async function writeInPlace(file: string, content: AsyncIterable<Uint8Array> | Uint8Array[]): Promise<void> {
+  const isFile = (await stat(file).catch(missingAsUndefined))?.isFile() === true
+  const fd = isFile ? await descriptorOf(file) : undefined
+  await pipeline(content, createWriteStream(file, { fd, autoClose: fd === undefined }))
+}
+
+/** The descriptor of this process that an existing file names, also through links such as /dev/stdout. */
+async function descriptorOf(file: string): Promise<number | undefined> {
+  const [, number] = /^\/(?:dev|proc\/self)\/fd\/(\d+)$/.exec(path.resolve(file)) ?? []
+  if (number !== undefined) return Number(number)
+  const link = await readlink(file).catch(() => undefined)
+  return link === undefined ? undefined : descriptorOf(path.resolve(await realpath(path.dirname(file)), link))
 }
 
 /** Creates or replaces `file`, or the target of a link. If `content` fails, nothing is changed. */

@@ -1,6 +1,6 @@
 // The blob commands.
 import { createHash } from 'node:crypto'
-import { createReadStream, createWriteStream } from 'node:fs'
+import { createReadStream } from 'node:fs'
 import type { Stats } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import path from 'node:path'
@@ -16,7 +16,7 @@ import { ITERATE_LIMIT_MAX } from '../../contract/limits.ts'
 import { CommandFailure, argument, succeed } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { STDIO, readChunks } from '../file-input.ts'
-import { isReplaceable, writeWhole } from '../file-output.ts'
+import { isReplaceable, writeInPlace, writeWhole } from '../file-output.ts'
 import { orRemark } from '../output.ts'
 import { row } from '../row.ts'
 import { deleteKeys, printGroups, printKeys, watchKeys } from './key-values.ts'
@@ -122,7 +122,7 @@ export async function download(context: CommandContext): Promise<void> {
     })
   }
   // Opening a pipe blocks until someone reads it, and cannot be canceled, so Ctrl-C has to end the process. The device may be stdout.
-  if (!(await isReplaceable(out))) return pipeline(withProgress(context, content), createWriteStream(out))
+  if (!(await isReplaceable(out))) return writeInPlace(out, withProgress(context, content))
   const signal = context.interruption()
   await writeWhole(out, withProgress(context, content), signal).catch((error: unknown) => {
     throw signal.aborted ? new CommandFailure(['Error: interrupted']) : error

@@ -1,5 +1,4 @@
 // The commands for values and the cache. They share all except `bump`, and only the wording differs.
-import { writeFile } from 'node:fs/promises'
 import { must } from '../../base/assert.ts'
 import { durationText } from '../../base/time-text.ts'
 import { InsiError } from '../../base/errors.ts'
@@ -23,6 +22,7 @@ import { durationFlag, parseDuration, textFlag, integerFlag, pageOf, scopeFlags 
 import { CommandFailure, argument, confirm, invalidArgument, succeed } from '../command.ts'
 import type { CommandContext, Run } from '../command.ts'
 import { STDIO, valueArgument } from '../file-input.ts'
+import { writeInPlace } from '../file-output.ts'
 import { OK_LINE, orRemark, timeText } from '../output.ts'
 import { row } from '../row.ts'
 import { tokenWaitText } from '../token-wait.ts'
@@ -160,7 +160,7 @@ async function printValue(context: CommandContext, bytes: Uint8Array | undefined
   const file = textFlag(context, 'file')
   const { text, encoding } = encodeValue(value)
   if (file !== undefined && file !== STDIO) {
-    await writeFile(file, value)
+    await writeInPlace(file, [value])
     succeed(context)
   } else if (format === 'json') output.print(JSON.stringify({ key: argument(context, 0), value: text, encoding }))
   else if (file === STDIO) output.write(value)

@@ -1,6 +1,6 @@
 // insic export against a real node, and against servers that fail.
 import { execFileSync } from 'node:child_process'
-import { chmod, mkdtemp, readFile, readdir, readlink, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import { chmod, mkdtemp, open, readFile, readdir, readlink, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { connect } from '../../../src/client/client.ts'
@@ -69,6 +69,22 @@ test('it exports the part that was asked for, and each line names its database',
   expect(await keysOf('export --prefix b:*')).toEqual(['b:1', 'b:2', ''])
   expect(await keysOf('export --spaces cache,blob')).toEqual(['session', 'invoice', ''])
   expect(await keysOf('cache export /dev/stdout')).toEqual(['session', ''])
+})
+
+test.each([
+  ['export', '"key":"b:1"'],
+  ['blob download invoice', 'content'],
+  ['get note --file', 'content'],
+])('%s adds to a file that the shell has opened', async (line, text) => {
+  await insi.blobs.set('invoice', 'content')
+  await insi.values.set('note', 'content')
+  await using log = await open(file, 'w')
+  await log.write('before\n')
+  const link = path.join(folder, 'stdout')
+  await symlink(`/dev/fd/${log.fd}`, link)
+  for (const name of [`/dev/fd/${log.fd}`, link]) await insic(owner, ...line.split(' '), name)
+  await log.write('after\n')
+  expect(await readFile(file, 'utf8')).toMatch(new RegExp(`^before\n.*${text}.*${text}.*after\n$`, 's'))
 })
 
 test('it replaces the file behind a symbolic link, and writes into a named pipe', async () => {
