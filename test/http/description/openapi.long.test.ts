@@ -45,8 +45,9 @@ test.each(WITH_FIELDS)('$name uses the described fields, and none of any other r
     const { text } = await node.call(listener, route.path + query, { method, token: key, body })
     if (!new RegExp(`"${name}\\\\" is unknown|Unknown parameter \\\\"${name}\\\\"`).test(text)) used.push(name)
   }
-  // It shares its schema with delete.
-  const others = route.name.endsWith('.getdel') ? ['value', 'revision', 'encoding'] : []
+  // getdel shares its schema with delete, and setnx with set.
+  const conditions = route.name.endsWith('.getdel') ? ['value', 'revision', 'encoding'] : []
+  const others = route.name.endsWith('.setnx') ? ['keep_ttl'] : conditions
   expect(new Set([...used, ...others])).toEqual(new Set(fieldsOf(route)))
 })
 
