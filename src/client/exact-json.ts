@@ -56,7 +56,7 @@ export function editJson(text: string): { readonly value: unknown; readonly writ
     return number ?? rawNumber(source)
   })
   if (spellings.size === 0) return { value, write: jsonOf }
-  // A copy, such as `{ ...order }`, stands for the object that was in its place.
+  // A copy, such as `{ ...order }`, is treated like the object that it replaces.
   const originals = new Map<unknown, unknown>()
   function respelled(this: Holder, name: string, one: unknown): unknown {
     if (originals.size === 0) originals.set(this, typeof value === 'object' ? { '': value } : root)

@@ -1,5 +1,5 @@
 // The format of an export: one JSON object per line. The first line says where it is from, and the last one proves that it is complete.
-// docs/reference/IMPORT-REFERENCE.md describes the entries between them. Browsers run this too, so whoever wants the hash checked passes one in.
+// docs/reference/IMPORT-REFERENCE.md describes the entries between them. This also runs in browsers, so the caller provides the hash function.
 import { SPACES } from './grant.ts'
 import { boolean, choice, count, listOf, named, nullable, object, string, time } from './shape.ts'
 import type { ValueOf } from './shape.ts'
@@ -15,7 +15,7 @@ const SCOPE = object({
   space: choice(...SPACES),
   /** Null for all databases, and for files. */
   db: nullable(count()),
-  /** The empty prefix stands for all keys. */
+  /** An empty prefix matches all keys. */
   prefixes: listOf(string('')),
   /** Single keys that no prefix includes. */
   keys: listOf(string()),

@@ -52,7 +52,7 @@ export class ExportComparison {
     }
   }
 
-  /** Reads the tenant at one moment, with an export of its own. Extra keys can be anywhere, so finding them needs all rights to read. */
+  /** Exports the target to read it at one moment. To find extra keys, the API key must be able to read all that the file covers. */
   async readCopy(signal: AbortSignal, seeksExtras: boolean): Promise<void> {
     if (this.#covers.length === 0) return
     const bytes = this.#target.insi.export({ ...optionsFor(this.#covers), signal })
