@@ -1,5 +1,5 @@
 // Reads the flags and arguments of a command as text, integers, durations and pages.
-import { parseTypedDurationMs } from '../config/amounts.ts'
+import { parseTypedDurationMs } from '../base/amounts.ts'
 import type { KeyEncoding } from '../contract/encoded-key.ts'
 import { invalidArgument } from './command.ts'
 import type { CommandContext } from './command.ts'

@@ -1,6 +1,6 @@
 // Parses flags like Go's flag package: `-name value`, `--name value` or `-name=value`. Boolean values need a `=`. Parsing stops at
 // the first word that is not a flag.
-import { parseSizeBytes } from '../config/amounts.ts'
+import { parseSizeBytes } from '../base/amounts.ts'
 
 export interface FlagSpec {
   readonly name: string

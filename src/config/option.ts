@@ -1,9 +1,9 @@
 // The types of options used in schema.ts. Each type defines how a value is written in the file, how it is parsed, and how error messages
 // describe the expected value.
 import * as z from 'zod'
+import { DURATION_PATTERN, parseDurationMs, SIZE_PATTERN, parseSizeBytes } from '../base/amounts.ts'
 import { must } from '../base/assert.ts'
 import { parseAddress } from '../base/address.ts'
-import { DURATION_PATTERN, parseDurationMs, SIZE_PATTERN, parseSizeBytes } from './amounts.ts'
 
 type OptionKind = 'text' | 'boolean' | 'integer' | 'number' | 'duration' | 'size' | 'choice' | 'address' | 'list'
 

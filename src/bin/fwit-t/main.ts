@@ -1,9 +1,9 @@
 // The command line of fwit-t: parses the flags, shows the test live on stderr, and prints the summary on stdout.
 import { CommanderError, InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
+import { parseTypedDurationMs, parseSizeBytes } from '../../base/amounts.ts'
 import { systemClock } from '../../base/clock.ts'
 import { systemRandom } from '../../base/random.ts'
-import { parseTypedDurationMs, parseSizeBytes } from '../../config/amounts.ts'
 import { mayColor, processEnvironment } from '../../config/environment.ts'
 import { VALUE_BYTES_MAX_DEFAULT } from '../../contract/limits.ts'
 import type { TestedCluster } from '../../stress/sender.ts'

@@ -1,7 +1,7 @@
 // Parsing of durations, sizes, addresses and names.
 import * as fc from 'fast-check'
+import { parseDurationMs, parseSizeBytes } from '../../../src/base/amounts.ts'
 import { addressesCollide, formatAddress, isLoopbackHost, parseAddress } from '../../../src/base/address.ts'
-import { parseDurationMs, parseSizeBytes } from '../../../src/config/amounts.ts'
 import { nearestName, spellingsOf } from '../../../src/config/spelling.ts'
 
 test.each([
