@@ -4,7 +4,7 @@ import path from 'node:path'
 import { Level } from 'level'
 import { messageOf } from '../../base/errors.ts'
 import { withoutFlippedBit } from '../../base/flipped-bit.ts'
-import { checkTable, isReadable, repairTable } from './table-file.ts'
+import { checkTable, hideUnreadableBlocks, repairTable } from './table-file.ts'
 import { correctLogs, damagedLogs, repairLogFile } from './log-file.ts'
 import { levelFileName } from './level-check.ts'
 import { readManifest } from './manifest.ts'
@@ -83,8 +83,9 @@ async function copyTable(file: string, faults: string[]): Promise<boolean> {
   } catch (error) {
     const isRepaired = repairTable(content)
     faults.push(faultOf(path.basename(file), error, isRepaired))
-    await replace(file, content)
-    return isRepaired || isReadable(content)
+    const hiddenCount = isRepaired ? 0 : hideUnreadableBlocks(content)
+    await (hiddenCount === null ? unlink(file) : replace(file, content))
+    return hiddenCount === 0
   }
 }
 

@@ -16,6 +16,10 @@ const HANDLES_SIZE_BYTES = 40
 const MAGIC = Buffer.from('57fb808b247547db', 'hex')
 const TRAILER_SIZE_BYTES = 5
 const TYPE_SNAPPY = 1
+/** LevelDB skips a block of this type when it repairs a database. */
+const TYPE_UNKNOWN = 0xff
+/** Each key ends with its sequence number and type, as one number. */
+const KEY_TAG_BYTES = 8
 /** Blocks are about 4 KiB each. */
 const BLOCKS_A_STEP = 64
 const MASK_DELTA = 0xa282ead8
@@ -59,11 +63,6 @@ export function* checkSteps(file: Buffer): Generator<void> {
   assertGapless([...blocks, metaindex, index], footerOffset)
 }
 
-/** Decodes all data blocks of `file` without verifying their checksums. Throws if this is not possible. */
-function decodeTable(file: Buffer): void {
-  for (const handle of handlesIn(file, readFooter(file).index)) entriesIn(readBlock(file, handle))
-}
-
 /**
  * The CRC-32C of `bytes` in the format in which LevelDB stores it. It is masked, because a CRC over data that contains CRCs would be weak.
  */
@@ -100,29 +99,35 @@ function checkBlock(file: Buffer, handle: BlockHandle): void {
 function readBlock(file: Buffer, { offset, sizeBytes }: BlockHandle): Buffer {
   const end = offset + sizeBytes
   const content = file.subarray(offset, end)
+  if (file.readUInt8(end) > TYPE_SNAPPY) throw new DamagedFile('a block has an unknown type')
   return file[end] === TYPE_SNAPPY ? (uncompressSync(content, { asBuffer: true }) as Buffer) : content
 }
 
 function handlesIn(file: Buffer, block: BlockHandle): BlockHandle[] {
-  return entriesIn(readBlock(file, block)).map((value) => readHandle(new ByteReader(value)))
+  return entriesIn(readBlock(file, block)).map(({ value }) => readHandle(new ByteReader(value)))
 }
 
-/** The values in a block. The keys are ignored. */
-function entriesIn(block: Buffer): Buffer[] {
+interface BlockEntry {
+  /** Number of bytes that the key has in common with the previous one. */
+  readonly sharedBytes: number
+  readonly restOfKey: Buffer
+  readonly value: Buffer
+}
+
+function entriesIn(block: Buffer): BlockEntry[] {
   const restartCount = block.readUInt32LE(block.length - 4)
   const end = block.length - 4 * (restartCount + 1)
-  if (end < 0) throw new DamagedFile('a block is malformed')
-  const entries = new ByteReader(block.subarray(0, end))
-  const values: Buffer[] = []
-  while (!entries.atEnd) {
-    // Number of bytes that the key has in common with the previous one.
-    entries.varint()
-    const keySizeBytes = entries.varint()
-    const valueSizeBytes = entries.varint()
-    entries.raw(keySizeBytes)
-    values.push(entries.raw(valueSizeBytes))
+  // Reading begins at the first restart point.
+  if (end < 0 || restartCount === 0 || block.readUInt32LE(end) !== 0) throw new DamagedFile('a block is malformed')
+  const reader = new ByteReader(block.subarray(0, end))
+  const entries: BlockEntry[] = []
+  while (!reader.atEnd) {
+    const sharedBytes = reader.varint()
+    const keySizeBytes = reader.varint()
+    const valueSizeBytes = reader.varint()
+    entries.push({ sharedBytes, restOfKey: reader.raw(keySizeBytes), value: reader.raw(valueSizeBytes) })
   }
-  return values
+  return entries
 }
 
 function assertGapless(handles: readonly BlockHandle[], endOffset: number): void {
@@ -145,14 +150,58 @@ export function repairTable(file: Buffer): boolean {
   }
 }
 
-/** Whether LevelDB can iterate over all entries of `file`, even if some are wrong. */
-export function isReadable(file: Buffer): boolean {
-  try {
-    decodeTable(file)
-    return true
-  } catch {
-    return false
+/**
+ * LevelDB ends the process if it meets a key that is too short or out of order. This marks such blocks of `file`, so that it skips them.
+ * The other blocks remain, even if some of their values are wrong. Returns how many were marked, or null if the index is unusable.
+ */
+export function hideUnreadableBlocks(file: Buffer): number | null {
+  const index = indexOf(file)
+  if (index === null) return null
+  let hiddenCount = 0
+  for (const [at, handle] of index.handles.entries()) {
+    // The index has a key for each block, which is not before any of its keys, and before all keys of the next block.
+    const [before, limit] = [index.keys[at - 1], index.keys[at]]
+    const keys = sortedKeysIn(file, handle) ?? []
+    if (keys.length > 0 && isBefore(before, keys[0]) && !isBefore(limit, keys.at(-1))) continue
+    file[handle.offset + handle.sizeBytes] = TYPE_UNKNOWN
+    hiddenCount += 1
   }
+  return hiddenCount
+}
+
+function indexOf(file: Buffer): { readonly keys: Buffer[]; readonly handles: BlockHandle[] } | null {
+  try {
+    const { index } = readFooter(file)
+    const keys = sortedKeysIn(file, index)
+    return keys === null ? null : { keys, handles: handlesIn(file, index) }
+  } catch {
+    return null
+  }
+}
+
+/** Null unless the block can be decoded, and its keys are valid and in order. */
+function sortedKeysIn(file: Buffer, handle: BlockHandle): Buffer[] | null {
+  const keys: Buffer[] = []
+  try {
+    for (const { restOfKey, sharedBytes } of entriesIn(readBlock(file, handle))) {
+      const previous = keys.at(-1)
+      const key = Buffer.concat([previous?.subarray(0, sharedBytes) ?? Buffer.alloc(0), restOfKey])
+      if (key.length !== sharedBytes + restOfKey.length || key.length < KEY_TAG_BYTES) return null
+      if (!isBefore(previous, key)) return null
+      keys.push(key)
+    }
+    return keys
+  } catch {
+    return null
+  }
+}
+
+/** The order of LevelDB: by name, and the newest version first. True if one is missing. */
+function isBefore(left: Buffer | undefined, right: Buffer | undefined): boolean {
+  if (left === undefined || right === undefined) return true
+  const order = left.subarray(0, -KEY_TAG_BYTES).compare(right.subarray(0, -KEY_TAG_BYTES))
+  const tagOf = (key: Buffer): bigint => key.readBigUInt64LE(key.length - KEY_TAG_BYTES)
+  return order === 0 ? tagOf(left) > tagOf(right) : order < 0
 }
 
 function damageOf(file: Buffer): DamagedFile | null {
