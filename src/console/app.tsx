@@ -19,12 +19,13 @@ import { nameText } from './format.ts'
 import { CachePage, ValuesPage } from './key-values-page.tsx'
 import { ApiKeysPage } from './keys-page.tsx'
 import { OperatorsPage } from './admin/operators-page.tsx'
-import { ActionForm, Button, Problem, SIGNED_OUT, useInterval, useListener, useLoaded } from './parts.tsx'
+import { ActionForm, Button, FormWindows, Problem, SIGNED_OUT, useInterval, useListener, useLoaded } from './parts.tsx'
 import { insi, lookAt, may, mayList, otherTabs, impatient, signIn, signOut } from './session.ts'
 import type { Identity } from './session.ts'
 import { TenantsPage } from './admin/tenants-page.tsx'
 import { showOffersOf } from './undo.tsx'
 import { UsagePage } from './usage-page.tsx'
+import { WorkList } from './work.tsx'
 
 interface Tab {
   readonly page: string
@@ -124,6 +125,7 @@ function Frame({ identity, onChange, onSignOut }: FrameProps) {
       {isLeaving ? null : (
         <>
           <Connection onChange={onChange} />
+          <WorkList ownerId={JSON.stringify(identity)} />
           {shownTenant === '' ? <Pages identity={identity} /> : <Tenant key={shownTenant} id={shownTenant} />}
         </>
       )}
@@ -178,6 +180,7 @@ function Pages({ identity }: { readonly identity: Identity }) {
           <tab.Page key={tab.page} identity={identity} />
         )}
       </main>
+      <FormWindows />
     </>
   )
 }

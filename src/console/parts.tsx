@@ -1,51 +1,98 @@
 // Small components that all pages share.
 import type { ComponentChildren, InputHTMLAttributes } from 'preact'
-import { useCallback, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { useCallback, useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { ClientError } from '../client/errors.ts'
 import type { EntityInsight } from '../contract/insight-routes.ts'
 import { errorNotice, formatJson, nameText } from './format.ts'
 import { oneAtATime } from './one-at-a-time.ts'
+import { Progress, leave, startWork } from './work.tsx'
+import type { Outcome, Run, Work } from './work.tsx'
 
 const COPIED_SHOWN_MS = 1_500
+/** A load that shows nothing new for this long is called slow. */
+const SLOW_MS = 3_000
 /** Each part of a JSON text is an element, and a browser needs minutes for a million of them. */
 const FORMATTED_CHARS_MAX = 50_000
 
 export interface Loaded<Value> {
   readonly value: Value | undefined
+  /** Of the last load. The value is then that of an earlier one. */
   readonly error: unknown
+  /** Whether a load has been waiting for several seconds. */
+  readonly isSlow?: boolean | undefined
   /** Loads the value again. The old one remains until the new one has arrived. */
   readonly reload: () => void
 }
 
 /**
- * Loads a value. `load` can show a part of it before it has finished. When `inputs` change, the old value is removed and a new one is loaded. Reloading does not interrupt a load in progress.
- * Otherwise, a page that reloads often would never show a slow response, or that there was none.
+ * Loads a value, and again every `refreshMs` while the tab is visible. `load` can show a part of it before it has finished. When `inputs`
+ * change, the old value is removed and a new one is loaded. Reloading does not interrupt a load in progress. Otherwise, a page that reloads
+ * often would never show a slow response, or that there was none.
  */
 export function useLoaded<Value>(
   load: (signal: AbortSignal, show: (value: Value) => void) => Promise<Value>,
   inputs: readonly unknown[],
+  { refreshMs }: { readonly refreshMs?: number | undefined } = {},
 ): Loaded<Value> {
-  const [state, setState] = useState<{ readonly value?: Value; readonly error?: unknown }>({})
+  const id = useMemo(() => ({}), inputs)
+  const [state, setState] = useState<Partial<Loaded<Value>> & { readonly id?: object }>({})
   const start = useRef((): void => undefined)
   useEffect(() => {
     const closing = new AbortController()
     const { signal } = closing
+    const update = (change: Partial<Loaded<Value>>): void => {
+      if (!signal.aborted) setState((before) => ({ ...(before.id === id ? before : { id }), ...change }))
+    }
     start.current = oneAtATime(async () => {
       if (signal.aborted) return
-      const show = (value: Value): void => void (signal.aborted || setState({ value }))
-      await load(signal, show).then(
-        show,
-        (error: unknown) => signal.aborted || setState((before) => ({ ...before, error })),
-      )
+      let timer: ReturnType<typeof setTimeout> | undefined
+      const wait = (): void => {
+        clearTimeout(timer)
+        timer = setTimeout(() => update({ isSlow: true }), SLOW_MS)
+      }
+      const show = (value: Value): void => {
+        update({ value, error: undefined, isSlow: false })
+        wait()
+      }
+      wait()
+      await load(signal, show).then(show, (error: unknown) => update({ error, isSlow: false }))
+      clearTimeout(timer)
     })
     start.current()
-    return () => {
-      closing.abort()
-      setState({})
-    }
-  }, inputs)
+    return () => closing.abort()
+  }, [id])
   const reload = useCallback(() => start.current(), [])
-  return { value: state.value, error: state.error, reload }
+  useInterval(reload, refreshMs)
+  useListener(document, 'visibilitychange', () => refreshMs === undefined || document.hidden || reload())
+  const { error, isSlow, value } = state.id === id ? state : {}
+  return { value, error, isSlow, reload }
+}
+
+interface ShownProps<Value> {
+  readonly of: Loaded<Value>
+  /** As in `Loading tenants …`. */
+  readonly what: string
+  /** Only called once there is a value, so that an error never looks like an empty list. */
+  readonly children?: (value: Value) => ComponentChildren
+}
+
+/** Shows a loaded value, and says if it is still loading, could not be loaded, or may be outdated. */
+export function Shown<Value>({ children, of: { error, isSlow = false, reload, value }, what }: ShownProps<Value>) {
+  const hasFailed = error !== undefined
+  return (
+    <>
+      <Problem error={error} />
+      {value === undefined && !hasFailed ? <Loading what={what} /> : null}
+      {hasFailed || isSlow ? (
+        <p role="status" class="dim">
+          {isSlow ? 'The cluster has not responded yet. ' : null}
+          {value === undefined ? null : 'What you see may be outdated. '}
+          {isSlow ? null : <Button label="Try again" class="small secondary" onClick={reload} />}
+        </p>
+      ) : null}
+      {value === undefined ? null : children?.(value)}
+    </>
+  )
 }
 
 /** Calls `listener` for every event of a type. */
@@ -68,8 +115,9 @@ export function useVisibility(): boolean {
 }
 
 /** Calls `action` every `intervalMs` while the tab is visible. */
-export function useInterval(action: () => void, intervalMs: number): void {
+export function useInterval(action: () => void, intervalMs: number | undefined): void {
   useEffect(() => {
+    if (intervalMs === undefined) return undefined
     const timer = setInterval(() => document.hidden || action(), intervalMs)
     return () => clearInterval(timer)
   }, [action, intervalMs])
@@ -114,25 +162,42 @@ interface ButtonProps {
 }
 
 export function CopyButton({ text }: { readonly text: string }) {
-  const [isCopied, setCopied] = useState(false)
-  const copy = async (): Promise<void> => {
-    await navigator.clipboard.writeText(text)
-    setCopied(true)
-    setTimeout(() => setCopied(false), COPIED_SHOWN_MS)
+  const [label, setLabel] = useState('Copy')
+  const copy = (): void => {
+    // Browsers only offer navigator.clipboard with HTTPS and on localhost. This works everywhere.
+    const fill = (event: ClipboardEvent): void => {
+      event.clipboardData?.setData('text/plain', text)
+      event.preventDefault()
+      event.stopPropagation()
+    }
+    addEventListener('copy', fill, true)
+    const isCopied = document.execCommand('copy')
+    removeEventListener('copy', fill, true)
+    setLabel(isCopied ? 'Copied' : 'Not copied')
+    setTimeout(() => setLabel('Copy'), COPIED_SHOWN_MS)
   }
-  return <Button label={isCopied ? 'Copied' : 'Copy'} class="small secondary" onClick={() => void copy()} />
+  return <Button label={label} class="small secondary" onClick={copy} />
 }
 
-/** A modal window. Escape closes it. */
+/** A modal window. Escape closes it, unless `mayClose` returns false. */
 export function Dialog(props: {
   readonly title: string
+  readonly mayClose?: () => boolean
   readonly onClose: () => void
   readonly children: ComponentChildren
 }) {
   const dialog = useRef<HTMLDialogElement>(null)
-  useLayoutEffect(() => dialog.current?.showModal(), [])
+  useLayoutEffect(() => {
+    const opener = document.activeElement
+    dialog.current?.showModal()
+    // Browsers only give the focus back when a window is closed, not when it is removed.
+    return () =>
+      queueMicrotask(() => document.activeElement === document.body && (opener as HTMLElement | null)?.focus())
+  }, [])
+  // Browsers do not let a page refuse a second Escape, so the window opens again instead.
+  const onClose = (): void => (props.mayClose?.() === false ? dialog.current?.showModal() : props.onClose())
   return (
-    <dialog ref={dialog} onClose={props.onClose} aria-label={props.title}>
+    <dialog ref={dialog} onClose={onClose} aria-label={props.title}>
       <article>
         <header>
           <button type="button" aria-label="Close" class="close" onClick={() => dialog.current?.close()} />
@@ -145,10 +210,15 @@ export function Dialog(props: {
 }
 
 interface FormProps {
-  readonly action: (field: (name: string) => string) => Promise<void>
+  /** Runs as work (see work.tsx), so it goes on when the form is gone. What it returns is shown until the user dismisses it. */
+  readonly action: (field: (name: string) => string, work: Work) => Promise<Outcome>
   /** Called with all fields whenever the user changes one. */
   readonly onInput?: (fields: Readonly<Record<string, string>>) => void
   readonly label: string
+  /** Names the action and what it applies to, such as `Restore shop`. Default: `label`. */
+  readonly title?: string
+  /** Whether the action heeds the signal of its work. */
+  readonly canStop?: boolean
   readonly isDangerous?: boolean
   readonly isDisabled?: boolean
   /** Shown while the action is running. */
@@ -157,34 +227,43 @@ interface FormProps {
   readonly children?: ComponentChildren
 }
 
-/** A form that shows why its action failed, and cannot be submitted again while the action is running. */
-export function ActionForm(props: FormProps) {
-  const [state, setState] = useState<{ readonly isBusy: boolean; readonly error?: unknown }>({ isBusy: false })
-  const submit = async (event: SubmitEvent): Promise<void> => {
+/** A form that shows how far its action is and why it failed. It cannot be submitted again while the action is running. */
+export function ActionForm(props: FormProps & { readonly onState?: (state: Run['state']) => void }) {
+  const [{ run }, setRun] = useState<{ readonly run?: Run }>({})
+  const latest = useRef<Run>(undefined)
+  useLayoutEffect(() => () => latest.current && leave(latest.current), [])
+  const isBusy = run?.state === 'running'
+  const submit = (event: SubmitEvent): void => {
     event.preventDefault()
-    const fields = fieldsOf(event.currentTarget as HTMLFormElement)
-    setState({ isBusy: true })
-    try {
-      await props.action((name) => fields[name] ?? '')
-      setState({ isBusy: false })
-    } catch (error) {
-      setState({ isBusy: false, error })
+    if (latest.current?.state === 'running' || props.isDisabled === true) return
+    const form = event.currentTarget as HTMLFormElement
+    const fields = fieldsOf(form)
+    const show = (one: Run): void => {
+      setRun(one.state === 'done' ? {} : { run: one })
+      props.onState?.(one.state)
     }
+    latest.current = startWork(
+      { title: props.title ?? props.label, canStop: props.canStop, typed: textsIn(form) },
+      async (work) => props.action((name) => fields[name] ?? '', work),
+      show,
+    )
+    show(latest.current)
   }
   return (
     <form
       class={props.class}
       onInput={({ currentTarget }) => props.onInput?.(fieldsOf(currentTarget))}
-      onSubmit={(event) => void submit(event)}
+      onSubmit={submit}
     >
       {props.children}
-      {state.isBusy ? props.progress : null}
-      <Problem error={state.error} />
+      {isBusy ? props.progress : null}
+      {run === undefined ? null : <Progress key={run} run={run} />}
+      <Problem error={run?.error} />
       <button
         type="submit"
         class={props.isDangerous === true ? 'danger' : ''}
-        aria-busy={state.isBusy}
-        disabled={state.isBusy || props.isDisabled === true}
+        aria-busy={isBusy}
+        disabled={isBusy || props.isDisabled === true}
       >
         {props.label}
       </button>
@@ -196,32 +275,97 @@ function fieldsOf(form: HTMLFormElement): Readonly<Record<string, string>> {
   return Object.fromEntries([...new FormData(form)].map(([name, one]) => [name, typeof one === 'string' ? one : '']))
 }
 
+const TEXT_FIELDS = 'textarea, input:not([type]), input[type=text], input[type=number]'
+
+/** The texts in a form, with their labels. */
+function textsIn(form: HTMLFormElement): [label: string, text: string][] {
+  return [...form.querySelectorAll<HTMLInputElement>(TEXT_FIELDS)]
+    .filter(({ value }) => value !== '')
+    .map(({ ariaLabel, labels, name, value }) => [ariaLabel ?? labels?.[0]?.firstChild?.textContent ?? name, value])
+}
+
 interface FormButtonProps extends FormProps {
-  /** Title of the window. Default: `label`. */
-  readonly title?: string
   /** Text of the button that submits the form. Default: `label`. */
   readonly submit?: string
+  /** For a form that starts with a draft. */
   readonly isOpenAtFirst?: boolean
   readonly onClose?: () => void
 }
 
-/** A button that opens a form in a modal window. The window closes when the action has succeeded. */
-export function FormButton({ action, class: className, isOpenAtFirst = false, onClose, ...props }: FormButtonProps) {
-  const { label, submit = label, title = label, ...form } = props
-  const [isOpen, setOpen] = useState(isOpenAtFirst)
+interface OpenWindow {
+  /** Identifies one opening. */
+  readonly id: object
+  readonly form: FormButtonProps
+  readonly hasDraft: boolean
+}
+
+let changeWindow: (change: (before?: OpenWindow) => OpenWindow | undefined) => void = () => undefined
+
+/**
+ * A button that opens a form in a modal window, which closes when the action has succeeded. The window stays if the button disappears, for
+ * example with its row.
+ */
+export function FormButton({ class: className, isOpenAtFirst = false, ...form }: FormButtonProps) {
+  const opened = useRef<object>(undefined)
+  const open = (hasDraft: boolean): void => {
+    const id = (opened.current = {})
+    changeWindow(() => ({ id, form, hasDraft }))
+  }
+  useEffect(() => void (isOpenAtFirst && open(true)), [])
+  useLayoutEffect(() => {
+    if (opened.current !== undefined)
+      changeWindow((before) => (before !== undefined && before.id === opened.current ? { ...before, form } : before))
+  })
+  return <Button label={form.label} class={className} onClick={() => open(false)} />
+}
+
+/** Shows the window of a FormButton. It must be removed when the page shows another identity. */
+export function FormWindows() {
+  const [shown, setShown] = useState<OpenWindow>()
+  useLayoutEffect(() => void (changeWindow = setShown), [])
+  if (shown === undefined) return null
   const close = (): void => {
-    setOpen(false)
-    onClose?.()
+    setShown((before) => (before?.id === shown.id ? undefined : before))
+    shown.form.onClose?.()
+  }
+  return <FormWindow key={shown.id} {...shown} onClose={close} />
+}
+
+/** Asks before it discards what the user has typed. */
+function FormWindow({ form, hasDraft, onClose }: OpenWindow & { readonly onClose: () => void }) {
+  const { label, submit = label, title = label } = form
+  const state = useRef({ hasTyped: hasDraft, isBusy: false }).current
+  const [isAsking, setAsking] = useState(false)
+  const hasUnsent = (): boolean => state.hasTyped && !state.isBusy
+  useListener(window, 'beforeunload', (event) => hasUnsent() && event.preventDefault())
+  useListener(window, 'hashchange', () => hasUnsent() || onClose())
+  const mayClose = (): boolean => {
+    setAsking(hasUnsent())
+    return !hasUnsent()
   }
   return (
-    <>
-      <Button label={label} class={className} onClick={() => setOpen(true)} />
-      {isOpen ? (
-        <Dialog title={title} onClose={close}>
-          <ActionForm {...form} label={submit} action={(field) => action(field).then(close)} />
-        </Dialog>
+    <Dialog title={title} mayClose={mayClose} onClose={onClose}>
+      {isAsking ? (
+        <p role="alert" class="problem refusal">
+          Discard what you have typed? <Button label="Discard" class="small danger" onClick={onClose} />{' '}
+          <Button label="Keep editing" class="small secondary" onClick={() => setAsking(false)} />
+        </p>
       ) : null}
-    </>
+      <div
+        onInput={({ target }) => (state.hasTyped ||= (target as Element).matches(`${TEXT_FIELDS}, [contenteditable]`))}
+      >
+        <ActionForm
+          {...form}
+          label={submit}
+          title={title}
+          onState={(now) => {
+            state.isBusy = now === 'running'
+            setAsking(false)
+            if (now === 'done') onClose()
+          }}
+        />
+      </div>
+    </Dialog>
   )
 }
 
@@ -384,11 +528,4 @@ export function Snippets({ snippets }: { readonly snippets: Readonly<Record<stri
   )
 }
 
-/** Saves something as a file on the user's computer. */
-export function saveFile(name: string, ...content: readonly BlobPart[]): void {
-  const link = document.createElement('a')
-  link.href = URL.createObjectURL(new Blob([...content]))
-  link.download = name
-  link.click()
-  URL.revokeObjectURL(link.href)
-}
+export { saveFile } from './download.ts'

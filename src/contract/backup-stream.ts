@@ -11,7 +11,8 @@
 import { ByteReader, ByteWriter, MalformedBytes } from '../base/byte-codec.ts'
 import { mix } from '../base/hash-mix.ts'
 import { insiError } from './errors.ts'
-import { FRAME_TYPES, FrameReader, encodeFrame, snapshotCorrupt } from './frames.ts'
+import { FRAME_TYPES } from './frame-types.ts'
+import { FrameReader, encodeFrame, snapshotCorrupt } from './frames.ts'
 import type { Frame } from './frames.ts'
 
 /** A restore or a recovery skips at least so many indexes, so a cluster with a lower one has been through neither. */
