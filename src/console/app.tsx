@@ -4,11 +4,9 @@ import 'uplot/dist/uPlot.min.css'
 import './style.css'
 import { Fragment, render } from 'preact'
 import type { FunctionComponent } from 'preact'
-import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import { messageOf } from '../base/errors.ts'
-import { AdminClient } from '../client/admin-client.ts'
 import { ClientError } from '../client/errors.ts'
-import { isIssued } from '../contract/key-shapes.ts'
 import { ActivityPage } from './activity/activity-page.tsx'
 import { linkTo, useView } from './address.ts'
 import { AuditLogPage } from './admin/audit-page.tsx'
@@ -19,9 +17,10 @@ import { nameText } from './format.ts'
 import { CachePage, ValuesPage } from './key-values-page.tsx'
 import { ApiKeysPage } from './keys-page.tsx'
 import { OperatorsPage } from './admin/operators-page.tsx'
-import { ActionForm, Button, FormWindows, Problem, SIGNED_OUT, useInterval, useListener, useLoaded } from './parts.tsx'
-import { insi, lookAt, may, mayList, otherTabs, impatient, signIn, signOut } from './session.ts'
+import { ActionForm, Button, FormWindows, Problem, useLoaded } from './parts.tsx'
+import { ShownIdentity, may, mayList, openTenant, showIdentity } from './session.ts'
 import type { Identity } from './session.ts'
+import { checkSession, dismissNotice, signIn, signOut, useSession } from './sign-in.ts'
 import { TenantsPage } from './admin/tenants-page.tsx'
 import { showOffersOf } from './undo.tsx'
 import { UsagePage } from './usage-page.tsx'
@@ -33,8 +32,6 @@ interface Tab {
   readonly isFor: (identity: Identity) => boolean
   readonly Page: FunctionComponent<{ readonly identity: Identity }>
 }
-
-const CHECK_INTERVAL_MS = 5_000
 
 const isRoot = ({ kind }: Identity): boolean => kind === 'root'
 const isOperator = (identity: Identity): boolean => isRoot(identity) || identity.role !== undefined
@@ -63,81 +60,50 @@ const TABS: readonly Tab[] = [
 ]
 
 function App() {
-  const { error, reload, value: identity } = useLoaded(whoAmI, [])
-  const [signedIn, setSignedIn] = useState<Identity | null | undefined>(undefined)
-  const [signOutError, setSignOutError] = useState<unknown>()
-  useListener(window, SIGNED_OUT, () => setSignedIn(null))
-  const current = signedIn === undefined ? identity : signedIn
+  const { error, isLeaving = false, notice, user } = useSession()
   // Without a quorum, another key may still work.
-  if (current === undefined && error instanceof ClientError && error.facts.status === 503)
-    return <SignIn error={error} onDone={setSignedIn} />
-  if (current === undefined) return error === undefined ? null : <Unreachable error={error} retry={reload} />
-  if (current === null) return <SignIn error={signOutError} onDone={setSignedIn} />
-  const leave = (): Promise<void> => {
-    setSignOutError(undefined)
-    return signOut()
-      .catch(setSignOutError)
-      .finally(() => setSignedIn(null))
-  }
-  return <Frame key={JSON.stringify(current)} identity={current} onChange={setSignedIn} onSignOut={leave} />
-}
-
-/** Null if the user is not signed in. */
-async function whoAmI(): Promise<Identity | null> {
-  try {
-    return await insi.keys.own()
-  } catch (error) {
-    if (error instanceof ClientError && error.code === 'AUTHENTICATION_FAILED') return null
-    throw error
-  }
-}
-
-interface FrameProps {
-  readonly identity: Identity
-  /** Called with what the API key may do now. It can be another key, because all tabs share the session. */
-  readonly onChange: (identity: Identity) => void
-  readonly onSignOut: () => Promise<void>
-}
-
-function Frame({ identity, onChange, onSignOut }: FrameProps) {
-  const [isLeaving, setLeaving] = useState(false)
-  const { tenant = '' } = useView()
-  const shownTenant = isRoot(identity) ? tenant : ''
+  if (user === null || (user === undefined && error instanceof ClientError && error.facts.status === 503))
+    return <SignIn notice={notice} error={error} />
+  if (user === undefined) return error === undefined ? null : <Unreachable error={error} />
   return (
-    <>
+    <Fragment key={user.id}>
       <header class="top">
         <h1 class="brand">Insi</h1>
-        <span class="identity" title={`Signed in as ${identity.entity}`}>
-          {nameText(identity.entity)}
-          {identity.role && ` (${identity.role})`}
+        <span class="identity" title={`Signed in as ${user.entity}`}>
+          {nameText(user.entity)}
+          {user.role && ` (${user.role})`}
         </span>
         <Button
           label="Sign out"
           class="small secondary outline"
           disabled={isLeaving}
-          onClick={() => {
-            setLeaving(true)
-            void onSignOut()
-          }}
+          onClick={() => void signOut(user)}
         />
       </header>
-      {/* A page that notices the end of the session would offer to sign in before the cookie is deleted. */}
-      {isLeaving ? null : (
-        <>
-          <Connection onChange={onChange} />
-          <WorkList ownerId={JSON.stringify(identity)} />
-          {shownTenant === '' ? <Pages identity={identity} /> : <Tenant key={shownTenant} id={shownTenant} />}
-        </>
+      {notice === undefined ? null : (
+        <p role="status" class="notice">
+          {notice} <Button label="OK" class="small secondary" onClick={dismissNotice} />
+        </p>
       )}
-    </>
+      {error === undefined ? null : (
+        <p role="status" class="notice">
+          This page may be outdated: {messageOf(error)}
+        </p>
+      )}
+      <WorkList ownerId={user.id} />
+      {isLeaving ? null : <Content user={user} />}
+    </Fragment>
   )
 }
 
+function Content({ user }: { readonly user: Identity }) {
+  const { tenant = '' } = useView()
+  return isRoot(user) && tenant !== '' ? <Tenant key={tenant} root={user} id={tenant} /> : <Pages identity={user} />
+}
+
 /** Shows root the data of a tenant. */
-function Tenant({ id }: { readonly id: string }) {
-  const { error, value: identity } = useLoaded(() => lookAt(id), [id])
-  // Before the pages of root appear again.
-  useLayoutEffect(() => () => void lookAt(''), [])
+function Tenant({ id, root }: { readonly id: string; readonly root: Identity }) {
+  const { error, value: identity } = useLoaded((signal) => openTenant(root, id, signal), [id])
   return (
     <>
       <p class="path">
@@ -151,7 +117,8 @@ function Tenant({ id }: { readonly id: string }) {
 }
 
 function Pages({ identity }: { readonly identity: Identity }) {
-  useLayoutEffect(() => showOffersOf(identity.entity), [identity.entity])
+  showIdentity(identity)
+  useLayoutEffect(() => (showOffersOf(identity.id), () => showOffersOf('')), [identity.id])
   const view = useView()
   const tabs = TABS.filter((tab) => tab.isFor(identity))
   const tab = tabs.find(({ page }) => page === view['page']) ?? tabs[0]
@@ -162,7 +129,7 @@ function Pages({ identity }: { readonly identity: Identity }) {
     nav.current?.querySelector('[aria-current]')?.scrollIntoView({ block: 'nearest', inline: 'center' })
   }, [tab])
   return (
-    <>
+    <ShownIdentity.Provider value={identity}>
       <nav ref={nav} class="pages" aria-label="Pages">
         {tabs.map(({ page, title }) => (
           <Fragment key={page}>
@@ -181,45 +148,22 @@ function Pages({ identity }: { readonly identity: Identity }) {
         )}
       </main>
       <FormWindows />
-    </>
+    </ShownIdentity.Provider>
   )
 }
 
-/** While the node cannot be reached, the pages still show what they loaded before. */
-function Connection({ onChange }: Pick<FrameProps, 'onChange'>) {
-  const { error, reload, value: identity } = useLoaded((signal) => new AdminClient(impatient).keys.own({ signal }), [])
-  useInterval(reload, CHECK_INTERVAL_MS)
-  useListener(otherTabs, 'message', reload)
-  useEffect(() => {
-    if (identity !== undefined) onChange(identity)
-  }, [identity, onChange])
-  if (error === undefined) return null
-  if (error instanceof ClientError && error.code === 'AUTHENTICATION_FAILED') return <Problem error={error} />
-  return (
-    <p role="status" class="notice">
-      This page may be outdated: {messageOf(error)}
-    </p>
-  )
-}
-
-function SignIn({ error, onDone }: { readonly error: unknown; readonly onDone: (identity: Identity) => void }) {
-  // The user may have signed in there.
-  useListener(otherTabs, 'message', () => {
-    whoAmI().then(
-      (identity) => identity === null || onDone(identity),
-      () => undefined,
-    )
-  })
+function SignIn({ error, notice }: { readonly error: unknown; readonly notice: string | undefined }) {
+  document.title = 'Insi'
   return (
     <main class="sign-in">
       <h1>Insi</h1>
+      {notice === undefined ? null : (
+        <p role="status" class="notice">
+          {notice}
+        </p>
+      )}
       <Problem error={error} />
-      <ActionForm
-        label="Sign in"
-        action={async (field) =>
-          onDone(await signIn(isIssued(field('key').trim()) ? field('key').trim() : field('key')))
-        }
-      >
+      <ActionForm label="Sign in" action={(field) => signIn(field('key'))}>
         <label>
           API key
           <input name="key" type="password" autocomplete="current-password" spellcheck={false} required autofocus />
@@ -233,12 +177,12 @@ function SignIn({ error, onDone }: { readonly error: unknown; readonly onDone: (
   )
 }
 
-function Unreachable({ error, retry }: { readonly error: unknown; readonly retry: () => void }) {
+function Unreachable({ error }: { readonly error: unknown }) {
   return (
     <main class="sign-in">
       <h1>Insi</h1>
       <Problem error={error} />
-      <Button label="Try again" onClick={retry} />
+      <Button label="Try again" onClick={checkSession} />
     </main>
   )
 }

@@ -55,7 +55,7 @@ export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
     [page, name],
   )
   useEffect(reload, [version])
-  const draft = `${identity.entity} ${page}${db} ${name}`
+  const draft = `${identity.id} ${page}${db} ${name}`
   const mayWrite = may(identity, 'write')
   const [isEditing, setEditing] = useState(drafts.has(draft))
   const stopEditing = (): void => {

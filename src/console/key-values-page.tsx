@@ -2,7 +2,6 @@
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks'
 import type { KeyValueStore } from '../client/key-values.ts'
 import { sizeText } from '../client/monitoring.ts'
-import { KEY_ID_CHARS } from '../contract/limits.ts'
 import { linkTo, useView, open } from './address.ts'
 import { StoreActions } from './bulk.tsx'
 import { DatabaseChoice, placeOf, storeOf, useDatabases } from './databases.tsx'
@@ -78,9 +77,7 @@ function StorePage({ db, identity, page }: PageProps & Place) {
         </>
       }
       create={
-        mayWrite ? (
-          <NewKey page={page} db={db} prefix={folderOf(prefix)} entity={identity.entity} onDone={reload} />
-        ) : null
+        mayWrite ? <NewKey page={page} db={db} prefix={folderOf(prefix)} entity={identity.id} onDone={reload} /> : null
       }
       actions={(chosen, onDone) => (
         <StoreActions page={page} db={db} list={list} chosen={chosen} mayWrite={mayWrite} onDone={onDone} />
@@ -156,10 +153,10 @@ function NothingHere({ db, identity, page, prefix }: PageProps & Place & { reado
     async (signal) => {
       const all = identity.kind === 'root' ? (await insi.insight.entities({ signal })).entities : []
       return all
-        .map(({ name, status, token, usage: { usage } }) => ({
+        .map(({ name, scopeUuid, status, usage: { usage } }) => ({
           name,
           status,
-          token,
+          scopeUuid,
           bytes: page === 'cache' ? usage.memoryBytes : usage.diskBytes,
         }))
         .filter(({ bytes, status }) => bytes > 0 && status === 'active')
@@ -171,10 +168,7 @@ function NothingHere({ db, identity, page, prefix }: PageProps & Place & { reado
     ...others.map((number) => [`Database ${number}`, 'has keys', { ...placeOf(page, number), prefix }] as const),
     ...tenants
       .slice(0, TENANTS_SHOWN)
-      .map(
-        ({ bytes, name, token }) =>
-          [nameText(name), sizeText(bytes), { page, tenant: token.slice(0, KEY_ID_CHARS) }] as const,
-      ),
+      .map(({ bytes, name, scopeUuid }) => [nameText(name), sizeText(bytes), { page, tenant: scopeUuid }] as const),
     ...(tenants.length > TENANTS_SHOWN ? [['All tenants', '', { page: 'tenants' }] as const] : []),
   ]
   const nothing =

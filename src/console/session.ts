@@ -1,111 +1,169 @@
-// Signing in and out, and the client that all pages use. The API key is in a cookie that this code cannot read.
+// An identity: whose data a page shows, its client, its rights, and what this tab keeps for it. The API key is in a cookie that this code
+// cannot read. All tabs share that cookie, so each request names its identity, and the server refuses it under another.
+import { createContext } from 'preact'
+import { useContext } from 'preact/hooks'
 import { systemClock } from '../base/clock.ts'
 import { AdminClient } from '../client/admin-client.ts'
 import { ClientError } from '../client/errors.ts'
 import { FetchTransport } from '../client/transport/fetch-transport.ts'
 import { HttpClient } from '../client/transport/http.ts'
 import type { Answer, Exchange } from '../client/transport/transport.ts'
+import { ERRORS } from '../contract/errors.ts'
 import type { GrantSpace, Permission } from '../contract/grant.ts'
-import { CONSOLE } from '../contract/node-routes.ts'
-import { CONSOLE_API_KEY, CONSOLE_PATH, CONSOLE_PATH_HEADER, isOpenTo } from '../contract/route.ts'
-import type { Route } from '../contract/route.ts'
-
-const SIGN_OUT_TIMEOUT_MS = 6_000
+import type { TENANT_KEYS } from '../contract/key-routes.ts'
+import { DATABASE_COUNT } from '../contract/limits.ts'
+import { CONSOLE_API_KEY, CONSOLE_PATH_HEADER, isOpenTo } from '../contract/route.ts'
+import type { OutputOf, Route } from '../contract/route.ts'
+import { learnClusterTime } from './cluster-time.ts'
 
 /** Empty unless a proxy serves the console under a path. */
-const BASE_PATH = location.pathname.replace(/\/+$/, '')
+export const BASE_PATH = location.pathname.replace(/\/+$/, '')
 export const BASE_URL = location.origin + BASE_PATH
 
+/** Dispatched when a response suggests that the session has ended, or that someone else has signed in. */
+export const SESSION_DOUBTED = 'insi-session-doubted'
+const DOUBTFUL_STATUSES: readonly number[] = [ERRORS.AUTHENTICATION_FAILED.status, ERRORS.IDENTITY_CHANGED.status]
+
 class ConsoleTransport extends FetchTransport {
-  override exchange(exchange: Exchange): Promise<Answer> {
-    return super.exchange({ ...exchange, headers: { ...exchange.headers, [CONSOLE_PATH_HEADER]: BASE_PATH } })
+  readonly #id: string | undefined
+
+  constructor(id: string | undefined) {
+    super(systemClock)
+    this.#id = id
+  }
+
+  override async exchange(exchange: Exchange): Promise<Answer> {
+    const named = this.#id === undefined ? {} : { authorization: `${CONSOLE_API_KEY}:${this.#id}` }
+    const headers = { ...exchange.headers, ...named, [CONSOLE_PATH_HEADER]: BASE_PATH }
+    const answer = await super.exchange({ ...exchange, headers })
+    learnClusterTime(answer.headers['date'])
+    if (this.#id !== undefined && DOUBTFUL_STATUSES.includes(answer.status)) dispatchEvent(new Event(SESSION_DOUBTED))
+    return answer
   }
 }
 
-const OPTIONS = {
-  endpoints: [{ publicUrl: BASE_URL }],
-  transport: new ConsoleTransport(systemClock),
-  apiKey: CONSOLE_API_KEY,
-}
-export const http = new HttpClient(OPTIONS)
-/** The data on the page. Usually that of the API key. Root can look at the data of each tenant. */
-export let insi = new AdminClient(http)
-let tenantKey = ''
-
-/** Shows the data of a tenant to root, or root's own data if `id` is empty. Returns what can be done with it. */
-export async function lookAt(id: string): Promise<Identity> {
-  const admin = new AdminClient(http)
-  tenantKey = id === '' ? '' : (await admin.insight.entity(id)).token
-  insi = tenantKey === '' ? admin : new AdminClient(http.withKey(consoleKey()))
-  return insi.keys.own()
-}
-
-/** What requests have instead of an API key. With the key of a tenant, root acts for that tenant. */
-export function consoleKey(): string {
-  return CONSOLE_API_KEY + (tenantKey === '' ? '' : `:${tenantKey}`)
-}
-
-/** Does not retry, to find out whether the node responds now. */
-export const impatient = new HttpClient({ ...OPTIONS, timeoutMs: 5_000, retry: { roundsMax: 1 } })
-
-/** Where apps send their requests. The port of the console may serve only the console. */
-export const API_URL = apiUrl()
-
-function apiUrl(): string {
-  const url = new URL(location.origin)
-  const { apiPort } = document.documentElement.dataset
-  // The path ends up in code that people copy.
-  if (apiPort === undefined) return CONSOLE_PATH.test(BASE_PATH) ? BASE_URL : url.origin
-  url.port = apiPort
-  return url.origin
-}
-
-/** All tabs share the session, so they tell each other when it changes. */
-export const otherTabs = new BroadcastChannel('session')
-
-export type StoreName = 'values' | 'cache'
-
-/** What the API key may do. */
-export type Identity = Awaited<ReturnType<typeof insi.keys.own>>
-
-export async function signIn(apiKey: string): Promise<Identity> {
-  await http.withKey(apiKey).ask(CONSOLE.signIn, {})
-  otherTabs.postMessage(null)
-  return insi.keys.own()
-}
-
-/** Always ends the session in this browser. Rejects if it may still be valid elsewhere. */
-export async function signOut(): Promise<void> {
-  try {
-    await http.ask(CONSOLE.signOut, {}, { signal: AbortSignal.timeout(SIGN_OUT_TIMEOUT_MS) })
-  } catch (error) {
-    // Without the session, this only deletes the cookie.
-    await http.withKey('none').ask(CONSOLE.signOut, {})
-    throw new Error(
-      'You are signed out in this browser, but the cluster could not be notified. Copies of your session remain valid for up to 12 hours.',
-      { cause: error },
-    )
-  } finally {
-    otherTabs.postMessage(null)
+/** They belong to this identity for their whole life. Without an ID, they can only sign in, and ask who is signed in. */
+export function clientsOf(id?: string) {
+  const options = { endpoints: [{ publicUrl: BASE_URL }], transport: new ConsoleTransport(id), apiKey: CONSOLE_API_KEY }
+  const patient = new HttpClient(options)
+  return {
+    insi: new AdminClient(patient),
+    http: patient,
+    /** Does not retry, to find out whether the node responds now. */
+    impatient: new HttpClient({ ...options, timeoutMs: 5_000, retry: { roundsMax: 1 } }),
   }
 }
 
-/** Whether root or an operator is signed in, and may use this route. */
-export function mayCall({ kind, role }: Identity, route: Pick<Route, 'name' | 'role'>): boolean {
-  return kind === 'root' || (role !== undefined && isOpenTo(role, route))
+export type Rights = OutputOf<typeof TENANT_KEYS.own>
+
+/** An API key or token that has signed in, or root while it has opened a tenant. */
+export interface Identity extends Rights, Readonly<ReturnType<typeof clientsOf>> {
+  readonly id: string
 }
 
 export interface PageProps {
   readonly identity: Identity
 }
 
-/** Whether the key may list this kind of data. */
-export function mayList(identity: Identity, space: GrantSpace): boolean {
-  return may(identity, 'read') && identity.spaces?.includes(space) !== false
+export const ShownIdentity = createContext<Identity | undefined>(undefined)
+
+/** The identity of the page. It never changes for a component, so `const { insi } = useIdentity()` is safe to use after any wait. */
+export function useIdentity(): Identity {
+  const identity = useContext(ShownIdentity)
+  if (identity === undefined) throw new Error('Nobody is signed in.')
+  return identity
 }
 
-export function may({ permissions }: Identity, permission: Permission): boolean {
+/** Lets root act for the tenant with this `scopeUuid`, which stays the same when its keys are replaced. */
+export async function openTenant(root: Identity, scopeUuid: string, signal: AbortSignal): Promise<Identity> {
+  const id = `${root.id}:${encodeURIComponent(scopeUuid)}`
+  const clients = clientsOf(id)
+  return { ...(await clients.insi.keys.own({ signal })), ...clients, id }
+}
+
+// These four are being replaced. Use `const { insi, http, impatient } = useIdentity()`, or the members of the `identity` prop.
+export let { http, impatient, insi } = clientsOf()
+let shownId = ''
+export const consoleKey = (): string => `${CONSOLE_API_KEY}:${shownId}`
+export function showIdentity(identity: Identity): void {
+  ;({ http, id: shownId, impatient, insi } = identity)
+}
+
+const storages: Map<string, unknown>[] = []
+
+/**
+ * Storage for drafts, messages and work, with one value for each identity. It survives a session that expires, and is emptied when the user
+ * signs out or someone else signs in. Example: `const draftsOf = perIdentity(() => new Map<string, Draft>())`.
+ */
+export function perIdentity<Value>(create: () => Value) {
+  const values = new Map<string, Value>()
+  storages.push(values)
+  const valueOf = ({ id }: Pick<Identity, 'id'>): Value => {
+    const value = values.get(id) ?? create()
+    values.set(id, value)
+    return value
+  }
+  /** `all` also has those of the tenants that root has left. */
+  return Object.assign(valueOf, { all: (): Value[] => [...values.values()] })
+}
+
+export function emptyStorages(): void {
+  for (const values of storages) values.clear()
+}
+
+export type StoreName = 'values' | 'cache'
+
+/** Whether root or an operator is signed in, and may use this route. */
+export function mayCall({ kind, role }: Rights, route: Pick<Route, 'name' | 'role'>): boolean {
+  return kind === 'root' || (role !== undefined && isOpenTo(role, route))
+}
+
+export function may({ permissions }: Rights, permission: Permission): boolean {
   return permissions === null || permissions.includes(permission)
+}
+
+/** The keys that an identity may use. */
+export interface Reach {
+  /** None begins with another. `['']` means all keys. */
+  readonly prefixes: readonly string[]
+  /** Single keys outside the prefixes. Only tokens have them. */
+  readonly keys: readonly string[]
+}
+
+/** Null or absent means no restriction. */
+type ShownRule = {
+  readonly [Name in 'permissions' | 'spaces' | 'keyPrefixes' | 'keys']?: readonly string[] | null | undefined
+} & {
+  readonly db?: number | undefined
+}
+
+/** `db` is the number of a database. Without one, all of them count. */
+export function reachOf(rights: Rights, permission: 'read' | 'write', space: GrantSpace, db?: number): Reach {
+  const all: readonly ShownRule[] = rights.allow ?? [rights]
+  const rules = all.filter(
+    (rule) =>
+      rule.permissions?.includes(permission) !== false &&
+      rule.spaces?.includes(space) !== false &&
+      (db === undefined || (rule.db ?? db) === db),
+  )
+  const named = [...new Set(rules.flatMap(({ keyPrefixes }) => keyPrefixes ?? ['']))].toSorted()
+  const prefixes = named.filter((one) => !named.some((other) => other !== one && one.startsWith(other)))
+  const keys = [...new Set(rules.flatMap((rule) => rule.keys ?? []))].toSorted()
+  return { prefixes, keys: keys.filter((key) => !prefixes.some((prefix) => key.startsWith(prefix))) }
+}
+
+export const isEmpty = ({ keys, prefixes }: Reach): boolean => keys.length + prefixes.length === 0
+
+/** The numbers of the databases in which it may read or write anything. */
+export function databasesOf(rights: Rights, space: GrantSpace): number[] {
+  return Array.from({ length: DATABASE_COUNT }, (_, db) => db).filter(
+    (db) => !isEmpty(reachOf(rights, 'read', space, db)) || !isEmpty(reachOf(rights, 'write', space, db)),
+  )
+}
+
+/** Whether it may list any of this kind of data. */
+export function mayList(rights: Rights, space: GrantSpace): boolean {
+  return reachOf(rights, 'read', space).prefixes.length > 0
 }
 
 /** For `catch`: turns the error with this code into undefined. */

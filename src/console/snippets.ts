@@ -1,8 +1,23 @@
 // Ready-to-run code for what is on the screen.
 import { shellQuoted } from '../base/shell-quoted.ts'
+import { CONSOLE_PATH } from '../contract/route.ts'
 import { scopeOf } from './databases.tsx'
 import type { Place } from './databases.tsx'
-import { API_URL } from './session.ts'
+import { BASE_PATH, BASE_URL } from './session.ts'
+
+/** Where apps send their requests. */
+const API_URL = apiUrl()
+
+function apiUrl(): string {
+  const { apiUrl: nodeUrl, consolePort } = document.documentElement.dataset
+  // The path ends up in code that people copy.
+  if (nodeUrl === undefined) return CONSOLE_PATH.test(BASE_PATH) ? BASE_URL : location.origin
+  // This listener serves only the console. The browser's name for the host is only the node's if there is no proxy in between.
+  const url = new URL(nodeUrl)
+  if (location.port === consolePort && location.protocol === url.protocol && BASE_PATH === '')
+    url.hostname = location.hostname
+  return url.origin
+}
 
 const PATHS = { values: 'get', cache: 'cache/get' } as const
 

@@ -175,6 +175,11 @@ export const ERRORS = {
     'The tenant was restored, or its cache databases were changed',
     'What earlier requests have written may be gone. Start again from the beginning.',
   ),
+  IDENTITY_CHANGED: entry(
+    410,
+    'This page of the console does not belong to whoever is signed in now. Reload the page',
+    'The request has changed nothing.',
+  ),
   PERMISSION_DENIED: entry(
     403,
     'This API key is not allowed to do that',

@@ -139,6 +139,8 @@ export const TENANT_KEYS = {
       entity: string('myapp'),
       /** Only for an operator key. `entity` is then its name. */
       role: optional(choice(...ROLES)),
+      /** Only for the console, which names it in all its other requests. */
+      identityId: optional(string('9f86d081…')),
       ...RIGHTS,
       allow: optional(
         listOf(

@@ -223,8 +223,7 @@ export const CONSOLE = {
       methods: ['DELETE'],
       status: 204,
       errors: ['NO_LEADER', 'OUTCOME_UNKNOWN'],
-      meaning:
-        'Deletes that cookie. If the API key is `session`, as in all requests from the console, this also ends the session on every node.',
+      meaning: 'Deletes that cookie. If the request is from the console, this also ends the session on every node.',
     }),
     listener: 'private',
   },

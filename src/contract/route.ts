@@ -11,7 +11,7 @@ export const API_PREFIX = '/db/api/v1'
 export const CONSOLE_PATH_HEADER = 'x-insi-console-path'
 export const CONSOLE_PATH = /^\/[\w.~%:@+/-]{1,500}$/
 
-/** What the console sends as its API key. The actual one is in a cookie. */
+/** What the console's API key begins with. The actual one is in a cookie. See src/http/console-session.ts. */
 export const CONSOLE_API_KEY = 'session'
 
 /** Content type of binary responses. */

@@ -1,52 +1,57 @@
-// The session of the console: a cookie with the encrypted API key. The page sends `session` as its API key, so a browser never uses the
-// cookie for a request that was triggered by another page, a form or a link.
+// The session of the console: a cookie with the encrypted API key. The page sends `session:ID` as its API key, so a browser never uses the
+// cookie for a request that was triggered by another page, a form or a link. All tabs share the cookie, so the ID says which identity the
+// request is meant for. It is not in a header of its own, because a node that does not know that header would ignore it.
+import type { ErrorDetails } from '../base/errors.ts'
 import { insiError } from '../contract/errors.ts'
+import { TENANT_KEYS } from '../contract/key-routes.ts'
+import { OPERATOR_KEY } from '../contract/key-shapes.ts'
 import { CONSOLE_API_KEY } from '../contract/route.ts'
 import type { Listener } from '../contract/route.ts'
-import type { Authenticator } from '../services/access/authenticator.ts'
-import type { ConsoleSession } from '../services/access/console-sessions.ts'
 import type { HttpDeps, Middleware, RequestContext } from './context.ts'
 
-/** Replaces the API key `session` with the one in the cookie. Root can add the key of a tenant, as in `session:insi_…`, to act for it. Only the console can use public routes on other listeners. */
-export function useSession({ services }: HttpDeps, listener: Listener): Middleware {
+/** Replaces the API key `session:ID` with the one in the cookie. With `session:ID:TENANT`, root acts for a tenant. Only the console can use public routes on other listeners. */
+export function useSession({ services: { consoleSessions } }: HttpDeps, listener: Listener): Middleware {
   return async (ctx, next) => {
     const { headers } = ctx.req
-    const [start, tenantKey] = headers.authorization?.split(':') ?? []
+    const [start, identityId, scopeUuid] = headers.authorization?.split(':') ?? []
     const isFromConsole = start === CONSOLE_API_KEY
     if (!isFromConsole && listener !== 'public' && ctx.state.endpoint?.route.listener === 'public') {
       throw insiError('ROUTE_NOT_FOUND')
     }
-    if (isFromConsole && isFromOwnPage(ctx)) {
-      const cookie = sessionCookieOf(ctx)
-      const session = cookie === undefined ? undefined : await services.consoleSessions.open(cookie)
-      ctx.state.session =
-        session === undefined || tenantKey === undefined
-          ? (session ?? null)
-          : await forTenant(services.authenticator, session, tenantKey)
-      if (ctx.state.session !== null)
-        headers.authorization = `Basic ${Buffer.from(`:${ctx.state.session.apiKey}`).toString('base64')}`
-    }
+    const cookie = isFromConsole && isFromOwnPage(ctx) ? sessionCookieOf(ctx) : undefined
+    const own = cookie === undefined ? undefined : await consoleSessions.open(cookie, identityId)
+    if (own === undefined) return next()
+    const session = scopeUuid === undefined ? own : await consoleSessions.actFor(own, scopeUuid)
+    // The page needs the ID before it can name it.
+    const asksWho = identityId === undefined && ctx.state.endpoint?.route === TENANT_KEYS.own
+    ctx.state.session = asksWho ? { ...session, requireIdentity: () => undefined } : session
+    headers.authorization = `Basic ${Buffer.from(`:${session.apiKey}`).toString('base64')}`
     return next()
   }
 }
 
-/** Root can look at the data of each tenant. */
-async function forTenant(
-  authenticator: Authenticator,
-  session: ConsoleSession,
-  apiKey: string,
-): Promise<ConsoleSession> {
-  const owner = await authenticator.authenticateAnyone(session.apiKey)
-  if (owner.kind !== 'root') throw insiError('ROOT_REQUIRED')
-  // It is still root's session, and ends when root signs out.
-  return { ...session, apiKey, isRootActing: true, isOver: () => session.isOver(owner) }
-}
-
-/** Rejects a request if its user has signed out. Must come after authentication. */
+/** Rejects a request if its user has signed out, or if it is meant for someone else. Must come after authentication. */
 export const checkSession: Middleware = (ctx, next) => {
   const { caller, session } = ctx.state
-  if (session !== null && caller !== null && session.isOver(caller)) throw insiError('AUTHENTICATION_FAILED')
+  if (session === null || caller === null) return next()
+  if (session.isOver(caller)) throw insiError('AUTHENTICATION_FAILED')
+  session.requireIdentity(caller)
   return next()
+}
+
+/** Why a request of the console could not be authenticated. Undefined for other requests. Only a valid cookie learns anything about its key. */
+export function sessionEndOf(ctx: RequestContext, { reason }: ErrorDetails): string | undefined {
+  const { caller, session } = ctx.state
+  if (session === null) {
+    if (ctx.req.headers.authorization?.split(':', 1)[0] !== CONSOLE_API_KEY) return undefined
+    // Browsers delete the cookie when it expires.
+    return `Your session has expired${sessionCookieOf(ctx) === undefined ? '' : ', or root has ended all sessions'}.`
+  }
+  if (caller !== null && session.isOver(caller)) return 'You have signed out elsewhere.'
+  if (reason !== undefined) return String(reason)
+  return OPERATOR_KEY.test(session.apiKey)
+    ? 'Your operator key has been revoked, or has expired.'
+    : 'Your API key has been deleted, replaced or revoked, or has expired.'
 }
 
 /** Whether the console only asks if it has to show its form. That is not a login. */

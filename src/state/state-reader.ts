@@ -519,6 +519,11 @@ export class StateReader {
     return this.#current().tables.tenants.committedTenantsNamed(name)
   }
 
+  /** The active tenant whose data has this UUID. */
+  tenantOfScope(scopeUuid: string): TenantRecord | undefined {
+    return this.#current().tables.tenants.committedTenantOfScope(scopeUuid)
+  }
+
   /** The key that an operator has chosen, by the digest of its text. */
   chosenKey(digest: Uint8Array): KeyRecord | undefined {
     return this.#current().tables.tenants.committedChosenKey(digest)

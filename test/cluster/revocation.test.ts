@@ -1,4 +1,5 @@
 // Deleted keys on three real nodes: once the deletion is acknowledged, no node accepts them, not even one that could not hear of it.
+import { sessionHeaders } from '../support/connections/console-session.ts'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import type { Answer } from '../support/nodes/process-cluster.ts'
@@ -33,9 +34,13 @@ test('signing out of the console ends the session on every node', async () => {
   for (const token of [await cluster.createKey(), cluster.rootKey]) {
     const { headers } = await cluster.call('node0', session, { token, private: true, body: {} })
     const [, text = ''] = /=([^;]+)/.exec(String(headers['set-cookie'])) ?? []
+    const { authorization } = await sessionHeaders(
+      (path, { cookie = '' }) => cluster.call('node0', path, { token: 'session', private: true, headers: { cookie } }),
+      headers['set-cookie'],
+    )
     const ask = (nodeId: string, path: string, method = 'GET'): Promise<Answer> => {
       const cookie = `insi_session${cluster.node(nodeId).privatePort}=${text}`
-      return cluster.call(nodeId, path, { token: 'session', private: true, headers: { cookie }, method })
+      return cluster.call(nodeId, path, { token: authorization, private: true, headers: { cookie }, method })
     }
     const statuses = () =>
       Promise.all(cluster.nodeIds.map(async (nodeId) => (await ask(nodeId, '/db/api/v1/keys/own')).status))

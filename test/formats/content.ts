@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { hash } from 'node:crypto'
 import { connect } from '../../src/client/client.ts'
 import { RedisClient } from '../../src/client/redis-client.ts'
+import { sessionHeaders } from '../support/connections/console-session.ts'
 import { eventually } from '../support/eventually.ts'
 import { MEMBERS } from '../support/large-collections.ts'
 import type { ProcessCluster } from '../support/nodes/process-cluster.ts'
@@ -261,8 +262,17 @@ export async function writeAsOthers(cluster: ProcessCluster, [, , tenant = '']: 
   const signed = await insi.keys.createToken({ permissions: ['read', 'write'], allKeys: true })
   insi.close()
   const session = await cluster.call('node0', `${API}/console/session`, { body: {}, private: true })
-  const [cookie = ''] = String(session.headers['set-cookie']).split(';')
-  for (const sender of [{ token: signed }, { token: `session:${tenant}`, headers: { cookie }, private: true }]) {
+  const shown = await cluster.call('node0', `${API}/admin/insight/entity`, {
+    body: { root_api_key: tenant },
+    private: true,
+  })
+  const { authorization, cookie } = await sessionHeaders(
+    (path, { cookie: sent = '' }) =>
+      cluster.call('node0', path, { token: 'session', headers: { cookie: sent }, private: true }),
+    session.headers['set-cookie'],
+    (JSON.parse(shown.text) as { entity: { data_scope_uuid: string } }).entity.data_scope_uuid,
+  )
+  for (const sender of [{ token: signed }, { token: authorization, headers: { cookie }, private: true }]) {
     await new Caller(cluster, tenant).send('/set', { key: 'audited', value: 'soon deleted' })
     const answer = await cluster.call('node0', `${API}/delete/range`, { ...sender, body: { prefix: 'audited' } })
     if (answer.status !== 200) throw new Error(`the deletion returned ${answer.status}: ${answer.text}`)

@@ -1,6 +1,10 @@
 // The console: its page, and the session that keeps the API key away from scripts.
 import { createHash } from 'node:crypto'
 import { CONSOLE_SESSION_LIFETIME_MS } from '../../src/contract/limits.ts'
+import { REDIS } from '../../src/contract/redis-routes.ts'
+import { API_PREFIX } from '../../src/contract/route.ts'
+import { ROUTES } from '../../src/contract/routes.ts'
+import { sessionHeaders } from '../support/connections/console-session.ts'
 import { eventually } from '../support/eventually.ts'
 import { HttpNode, ROOT_KEY, SECRET } from '../support/nodes/http-node.ts'
 import type { Answer } from '../support/nodes/http-node.ts'
@@ -17,10 +21,17 @@ async function start(config = '', clock?: VirtualClock): Promise<void> {
 beforeEach(() => start())
 afterEach(() => node.stop())
 
+/** What the page of each session sends as its API key, by cookie. */
+const pages = new Map<string, string>()
+const pageOf = (cookie: string): string => pages.get(cookie) ?? 'session'
+
 async function signIn(token = key): Promise<string> {
   const { headers, status } = await node.call('private', SESSION, { token, method: 'POST' })
   expect(status).toBe(204)
-  return String(headers['set-cookie'])
+  const cookie = String(headers['set-cookie'])
+  const page = await sessionHeaders((path, sent) => node.call('private', path, { headers: sent }), cookie)
+  pages.set(cookie, page.authorization)
+  return cookie
 }
 
 /** Sends a request as the page does. */
@@ -28,7 +39,7 @@ function ask(cookie: string, path = '/db/api/v1/set', headers: Readonly<Record<s
   const body = path.endsWith('set') ? { key: 'k', value: 'v' } : undefined
   const [pair = ''] = cookie.split(';')
   return node.call('private', path, {
-    headers: { authorization: 'session', cookie: `other=1; ${pair}`, ...headers },
+    headers: { authorization: pageOf(cookie), cookie: `other=1; ${pair}`, ...headers },
     ...(body === undefined ? {} : { body }),
   })
 }
@@ -117,14 +128,16 @@ test.each([
 })
 
 test('root can act for a tenant, but only while the session of root lasts', async () => {
-  const forTenant = { authorization: `session:${key}` }
   const cookie = await signIn(ROOT_KEY)
+  const { scope } = await node.services.authenticator.authenticate(key)
+  const forTenant = { authorization: `${pageOf(cookie)}:${scope}` }
   expect((await ask(cookie, '/db/api/v1/keys/own', forTenant)).json()).toMatchObject({ entity: 'the pet shop' })
-  const other = await node.createKey('another tenant')
-  expect((await ask(await signIn(other), '/db/api/v1/keys/own', forTenant)).status).toBe(401)
+  const other = await signIn(await node.createKey('another tenant'))
+  expect((await ask(other, '/db/api/v1/keys/own', forTenant)).status).toBe(410)
+  expect((await ask(other, '/db/api/v1/keys/own', { authorization: `${pageOf(other)}:${scope}` })).status).toBe(401)
   expect((await ask('', '/db/api/v1/keys/own', forTenant)).status).toBe(401)
   const [pair = ''] = cookie.split(';')
-  const signOut = { headers: { authorization: 'session', cookie: pair }, method: 'DELETE' }
+  const signOut = { headers: { authorization: pageOf(cookie), cookie: pair }, method: 'DELETE' }
   expect((await node.call('private', SESSION, signOut)).status).toBe(204)
   expect((await ask(cookie, '/db/api/v1/keys/own', forTenant)).status).toBe(401)
 })
@@ -162,10 +175,10 @@ test('a session ends with its API key, when the user signs out, and after twelve
   expect((await ask(long)).status).toBe(401)
 })
 
-const signOut = (cookie: string) =>
+const signOut = (cookie: string, authorization = pageOf(cookie)) =>
   node.call('private', SESSION, {
     method: 'DELETE',
-    headers: { cookie: cookie.split(';')[0] ?? '', authorization: 'session' },
+    headers: { cookie: cookie.split(';')[0] ?? '', authorization },
   })
 
 test('signing out ends this session everywhere, also for a copy of its cookie, and no other session', async () => {
@@ -180,17 +193,18 @@ test('signing out ends this session everywhere, also for a copy of its cookie, a
 })
 
 test('a session cannot start another one, which would outlive it', async () => {
+  const cookie = await signIn()
   const { headers, status } = await node.call('private', SESSION, {
     method: 'POST',
-    headers: { authorization: 'session', cookie: (await signIn()).split(';')[0] ?? '' },
+    headers: { authorization: pageOf(cookie), cookie: cookie.split(';')[0] ?? '' },
   })
   expect([status, headers['set-cookie']]).toEqual([401, undefined])
 })
 
 test('signing out ends the open streams of the session', async () => {
-  const cookie = (await signIn()).split(';')[0] ?? ''
+  const cookie = await signIn()
   const stream = node.call('private', '/db/api/v1/watch?prefix=a', {
-    headers: { cookie, authorization: 'session', accept: 'text/event-stream' },
+    headers: { cookie: cookie.split(';')[0] ?? '', authorization: pageOf(cookie), accept: 'text/event-stream' },
   })
   await eventually('the stream is open', () => (node.services.watches.count === 1 ? true : undefined))
   await signOut(cookie)
@@ -209,4 +223,48 @@ test('without a leader, signing out fails and the session remains, but the cooki
 test('an invalid API key cannot sign in', async () => {
   const { headers, status } = await node.call('private', SESSION, { token: `${key}x`, method: 'POST' })
   expect([status, headers['set-cookie']]).toEqual([401, undefined])
+})
+
+test('each route refuses a request that is meant for another identity, or that names none', async () => {
+  const [first, root] = [await signIn(await node.createKey('the pet shop')), await signIn(ROOT_KEY)]
+  const cookie = root.split(';')[0] ?? ''
+  const accepted = []
+  // The private listener has the page in place of REDIS.command.
+  for (const { methods, name, path } of ROUTES.filter((one) => one.auth !== 'none' && one !== REDIS.command)) {
+    for (const authorization of [pageOf(first), 'session', 'session:']) {
+      const url = path.startsWith(API_PREFIX) ? path : API_PREFIX + path
+      const answer = await node.call('private', url, { method: methods[0] ?? '', headers: { authorization, cookie } })
+      if (answer.status !== 410) accepted.push([name, authorization, answer.status])
+    }
+  }
+  expect(accepted).toEqual([['key.own', 'session', 200]])
+})
+
+test('a page cannot change the data of another key of its tenant, or end its session', async () => {
+  const created = await node.call('public', '/db/api/v1/keys/create', {
+    token: key,
+    body: { name: 'writer', permissions: ['read', 'write'] },
+  })
+  const [first, second] = [await signIn(), await signIn((created.json() as { key: string }).key)]
+  const answer = await ask(second, undefined, { authorization: pageOf(first) })
+  expect(answer.json()).toMatchObject({ error_type: 'IDENTITY_CHANGED' })
+  expect((await node.call('public', '/db/api/v1/get?key=k', { token: key })).status).toBe(404)
+  const { headers, status } = await signOut(second, pageOf(first))
+  expect([status, headers['set-cookie']]).toEqual([410, undefined])
+  expect((await ask(second)).status).toBe(200)
+  // The next session with the same key has the same identity.
+  expect(pageOf(await signIn())).toBe(pageOf(first))
+  expect((await node.call('public', '/db/api/v1/keys/own', { token: key })).text).not.toContain('identity_id')
+})
+
+test('a refusal says why the session has ended, but only to whoever has its cookie', async () => {
+  const hintOf = async (cookie: string): Promise<unknown> =>
+    ((await ask(cookie, '/db/api/v1/keys/own')).json() as { hint: string }).hint
+  const [left, deleted] = [await signIn(), await signIn()]
+  await signOut(left)
+  expect(await hintOf(left)).toBe('You have signed out elsewhere.')
+  await node.call('private', '/db/api/v1/admin/api/delete', { token: ROOT_KEY, body: { key } })
+  expect(await hintOf(deleted)).toMatch(/^Your API key has been deleted/)
+  const stranger = await ask('', '/db/api/v1/keys/own', { authorization: pageOf(deleted) })
+  expect(stranger.json()).toMatchObject({ hint: 'Your session has expired.' })
 })

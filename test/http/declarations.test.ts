@@ -5,6 +5,7 @@ import { parseConfig } from '../../src/config/load.ts'
 import { insiError } from '../../src/contract/errors.ts'
 import { ROOT_REQUESTER } from '../../src/services/requests/idempotency.ts'
 import { createServices } from '../../src/services/services.ts'
+import { sessionHeaders } from '../support/connections/console-session.ts'
 import { connectAdmin } from '../support/admin-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY, SECRET } from '../support/nodes/http-node.ts'
@@ -88,9 +89,11 @@ test.each(['secret', 'a b.c.d', ' pä€😀:@/"\\ ', 'two\nlines', 'session:x',
     expect(await (await node.connect(apiKey)).send('GET', 'k')).toBe('v')
     const headers = { authorization: `Basic ${Buffer.from(`default:${apiKey}`).toString('base64')}` }
     const signedIn = await node.http.call('private', '/db/api/v1/console/session', { method: 'POST', headers })
-    const [cookie = ''] = String(signedIn.headers['set-cookie']).split(';')
     const read = await node.http.call('private', '/db/api/v1/get?key=k', {
-      headers: { authorization: 'session', cookie },
+      headers: await sessionHeaders(
+        (path, sent) => node.http.call('private', path, { headers: sent }),
+        signedIn.headers['set-cookie'],
+      ),
     })
     expect(read.json()).toEqual({ data: 'v' })
     expect(await run(['--public', urlOf('public'), 'get', 'k'], { INSI_API_KEY: apiKey })).toMatchObject({

@@ -8,6 +8,7 @@ import { ACCESS_LINES_PER_SECOND_MAX } from '../../src/http/middleware/observe.t
 import { createLog } from '../../src/logging/pino-log.ts'
 import { decodeCommand } from '../../src/state/commands/command-codec.ts'
 import { ROOT_TENANT_ID } from '../../src/state/commands/commands.ts'
+import { sessionHeaders } from '../support/connections/console-session.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import type { Answer } from '../support/nodes/http-node.ts'
@@ -46,9 +47,14 @@ function call(name: string, who: string | Headers, body: unknown = {}): Promise<
   return node.http.call('cookie' in headers ? 'private' : listener, path, { method: 'POST', headers, body })
 }
 
-async function sessionOf(apiKey: string, authorization = 'session'): Promise<Headers> {
+async function sessionOf(apiKey: string, tenantKey?: string): Promise<Headers> {
   const { headers } = await call('console.signIn', apiKey)
-  return { authorization, cookie: String(headers['set-cookie']).split(';')[0]! }
+  const tenant = tenantKey === undefined ? undefined : await node.http.services.authenticator.authenticate(tenantKey)
+  return sessionHeaders(
+    (path, sent) => node.http.call('private', path, { headers: sent }),
+    headers['set-cookie'],
+    tenant?.scope,
+  )
 }
 
 function tokenOf(apiKey: string): string {
@@ -102,7 +108,7 @@ describe('with a node', () => {
   ])("%s with %j in root's console is recorded as root's", async (name, body, action) => {
     await start('info')
     await call('value.set', key, { key: 'a', value: '1' })
-    expect((await call(name, await sessionOf(ROOT_KEY, `session:${key}`), body)).status).toBe(200)
+    expect((await call(name, await sessionOf(ROOT_KEY, key), body)).status).toBe(200)
     expect(lines('request').at(-1)).toMatchObject({ by: 'root' })
     const by = { kind: 'root', entity: 'root', key_id: null, via: 'console' }
     expect((await records(action))[0]).toMatchObject({ entity: 'shop', by })
@@ -118,7 +124,7 @@ describe('with a node', () => {
         if (one.type === 'audited') accounts.push(one.tenantId)
       return propose(data)
     }
-    for (const [name, who] of Object.entries({ a: key, b: await sessionOf(ROOT_KEY, `session:${key}`) }))
+    for (const [name, who] of Object.entries({ a: key, b: await sessionOf(ROOT_KEY, key) }))
       await call('key.create', who, { name, permissions: ['read'] })
     expect(accounts).toEqual([(await authenticator.authenticate(key)).tenantId, ROOT_TENANT_ID])
   })

@@ -139,7 +139,7 @@ function TenantRow({
     <tr>
       <td>
         {status === 'active' && isRoot ? (
-          <a href={linkTo({ page: 'usage', tenant: token.slice(0, KEY_ID_CHARS) })}>{nameText(name)}</a>
+          <a href={linkTo({ page: 'usage', tenant: entity.scopeUuid })}>{nameText(name)}</a>
         ) : (
           nameText(name)
         )}
@@ -171,7 +171,7 @@ function TenantRow({
             <Button
               label="Activity"
               class="small secondary outline"
-              onClick={() => open({ page: 'activity', tenant: token.slice(0, KEY_ID_CHARS) })}
+              onClick={() => open({ page: 'activity', tenant: entity.scopeUuid })}
             />
             <Limits entity={entity} onChange={onChange} />
             <Restore entity={entity} onChange={onChange} />

@@ -7,6 +7,7 @@ import { OPERATOR_KEY } from '../../contract/key-shapes.ts'
 import { ROUTES } from '../../contract/routes.ts'
 import { isAccountToken } from '../../services/access/service-accounts.ts'
 import type { Caller } from '../../services/requests/caller.ts'
+import { sessionEndOf } from '../console-session.ts'
 import type { RequestContext } from '../context.ts'
 import { pathOf } from '../query.ts'
 import { presentedTextOf } from './authenticate.ts'
@@ -23,7 +24,7 @@ export function hintOf(
   if (Number(details['unfinishedBytes']) > 0)
     return 'List unfinished uploads with `insic file uploads` or blob/uploads. Cancel those that were abandoned, or wait 15 minutes until they expire. Otherwise, ask for a higher limit.'
   if (code === 'DISK_LIMIT_EXCEEDED' && details['current'] === 0) return 'Store less data, or ask for a higher limit.'
-  if (code === 'AUTHENTICATION_FAILED') return keyHint(presentedTextOf(ctx))
+  if (code === 'AUTHENTICATION_FAILED') return sessionEndOf(ctx, details) ?? keyHint(presentedTextOf(ctx))
   if (code === 'PERMISSION_DENIED') return permissionHint(ctx.state.caller)
   if (code === 'NO_LEADER' && OPERATOR_KEY.test(presentedTextOf(ctx)))
     return `${ERRORS[code].hint} ${ctx.state.endpoint?.route.onCall ? 'This node cannot check your operator key. The root key still works.' : 'Meanwhile, a valid operator key works for: insic cluster status.'}`

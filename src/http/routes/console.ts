@@ -1,6 +1,8 @@
 // The console: its page, signing in and signing out.
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import { dialedAddress, formatAddress } from '../../base/address.ts'
+import { must } from '../../base/assert.ts'
 import { insiError } from '../../contract/errors.ts'
 import { CONSOLE_SESSION_LIFETIME_MS } from '../../contract/limits.ts'
 import { API_PREFIX, CONSOLE_PATH, CONSOLE_PATH_HEADER } from '../../contract/route.ts'
@@ -13,19 +15,24 @@ const NO_CONTENT = 204
 
 export function consoleHandlers({ config, nodeId, services, tls }: HttpDeps): Handlers {
   const { consoleSessions: sessions } = services
-  const apiPort = config.nodes[nodeId]?.publicBinding.port
+  const { clientDomain, publicBinding, raftAdvertise } = must(config.nodes[nodeId], 'the node is in its configuration')
+  const apiAddress = formatAddress(dialedAddress(publicBinding, clientDomain ?? raftAdvertise.host))
+  const apiUrl = `${tls === null ? 'http' : 'https'}://${apiAddress}`
   const setCookie = (ctx: RequestContext, value: string, maxAgeMs: number): void => {
     const age = `Max-Age=${Math.floor(maxAgeMs / 1000)}`
     const [basePath = ''] = CONSOLE_PATH.exec(String(ctx.req.headers[CONSOLE_PATH_HEADER])) ?? []
-    const scope = `Path=${basePath}${API_PREFIX}; HttpOnly; SameSite=Strict${tls === null ? '' : '; Secure'}`
+    // A proxy may have ended TLS.
+    const isSecure = tls !== null || ctx.req.headers.origin?.startsWith('https:') === true
+    const scope = `Path=${basePath}${API_PREFIX}; HttpOnly; SameSite=Strict${isSecure ? '; Secure' : ''}`
     sendEmpty(ctx, NO_CONTENT, ['Set-Cookie', `${sessionCookieName(ctx)}=${value}; ${age}; ${scope}`])
   }
   return {
     'console.page': (ctx) => {
       // Read for each request, so that a change to the console is visible after a reload.
       const page = readFileSync(new URL('../console.html', import.meta.url), 'utf8')
-      const isOnApiPort = ctx.req.socket.localPort === apiPort
-      sendPage(ctx, isOnApiPort ? page : page.replace('<html', `<html data-api-port="${apiPort}"`), policyOf(page))
+      const { localPort } = ctx.req.socket
+      const facts = localPort === publicBinding.port ? '' : ` data-api-url="${apiUrl}" data-console-port="${localPort}"`
+      sendPage(ctx, page.replace('<html', `<html${facts}`), policyOf(page))
     },
     'console.signIn': async (ctx) => {
       const apiKey = presentedToken(ctx)

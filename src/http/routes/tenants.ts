@@ -84,7 +84,10 @@ export function tenantHandlers(deps: HttpDeps): Handlers {
     ...routeHandler(TENANT_KEYS.create, ({ allow, name, requestsPerSecond, ttlMs, ...rule }, { caller }) =>
       apiKeys.create(caller, name.trim(), { rules: allow ?? [rule], requestsPerSecond }, ttlMs),
     ),
-    ...routeHandler(TENANT_KEYS.own, (_input, { caller }) => apiKeys.own(caller)),
+    ...routeHandler(TENANT_KEYS.own, (_input, { caller, ctx }) => ({
+      ...apiKeys.own(caller),
+      ...(ctx.state.session !== null && { identityId: ctx.state.session.identityIdOf(caller) }),
+    })),
     [TENANT_KEYS.signing.name]: async (ctx) => {
       // The cookie keeps the key from scripts.
       if (ctx.state.session !== null) throw insiError('PERMISSION_DENIED', 'A console session has no signing key')

@@ -122,6 +122,9 @@ export class TenantTable {
   readonly #byName = new TextIndex(this.#tenants, ({ tenantId, name, status }) =>
     tenantId !== ROOT_TENANT_ID && status === 'active' ? name : undefined,
   )
+  readonly #byScope = new TextIndex(this.#tenants, ({ tenantId, scopeUuid, status }) =>
+    tenantId !== ROOT_TENANT_ID && status === 'active' ? scopeUuid : undefined,
+  )
   readonly #restoring = new TextIndex(this.#tenants, ({ status }) => (status === 'restoring' ? status : undefined))
   readonly #byDigest = new TextIndex(this.#keys, (key) => (isChosen(key) ? hexOf(key.tokenDigest) : undefined))
 
@@ -208,6 +211,7 @@ export class TenantTable {
     this.#byKeyUuid.update()
     this.#byExpiry.update()
     this.#byName.update()
+    this.#byScope.update()
     this.#byDigest.update()
     this.#restoring.update()
     this.#tenants.commit()
@@ -235,6 +239,10 @@ export class TenantTable {
 
   committedTenantsNamed(name: string): TenantRecord[] {
     return this.#byName.findCommitted(name)
+  }
+
+  committedTenantOfScope(scopeUuid: string): TenantRecord | undefined {
+    return this.#byScope.findCommitted(scopeUuid)[0]
   }
 
   committedChosenKey(digest: Uint8Array): KeyRecord | undefined {

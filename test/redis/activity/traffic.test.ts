@@ -4,6 +4,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { connect } from '../../../src/client/index.ts'
 import type { InsiClient } from '../../../src/client/index.ts'
 import { ACTIVITY_INTERVAL_MS } from '../../../src/contract/limits.ts'
+import { sessionHeaders } from '../../support/connections/console-session.ts'
 import { eventually } from '../../support/eventually.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
 import { run } from '../../unit/cli/run.ts'
@@ -124,7 +125,10 @@ test('in a pipeline and in a transaction, the time belongs to the script that ha
 
 test('the requests of the console are not among the slow ones', async () => {
   const signedIn = await node.http.call('private', '/db/api/v1/console/session', { token: key, method: 'POST' })
-  const headers = { authorization: 'session', cookie: String(signedIn.headers['set-cookie']).split(';')[0] ?? '' }
+  const headers = await sessionHeaders(
+    (path, sent) => node.http.call('private', path, { headers: sent }),
+    signedIn.headers['set-cookie'],
+  )
   writeMs = 1_000
   const { status } = await node.http.call('private', '/db/api/v1/set', { headers, body: { key: 'page', value: '' } })
 
