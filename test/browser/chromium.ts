@@ -8,7 +8,7 @@ import { WebSocket } from 'ws'
 import { eventually } from '../support/eventually.ts'
 
 /** Windows virtual key codes. */
-const KEYS: Readonly<Record<string, number>> = { Backspace: 8, Enter: 13, End: 35 }
+const KEYS: Readonly<Record<string, number>> = { Backspace: 8, Tab: 9, Enter: 13, Escape: 27, End: 35 }
 
 interface Message {
   readonly id?: number
