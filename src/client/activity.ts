@@ -1,4 +1,4 @@
-// Shows what a tenant's application does, on all nodes together. Every call needs an API key that may read everything.
+// Shows what a tenant's application does, on all nodes together. Every call needs the right to read everything.
 import { COLLECTIONS, TRAFFIC } from '../contract/insight-routes.ts'
 import type { LongCollection } from '../contract/insight-routes.ts'
 import type { OutputOf } from '../contract/route.ts'

@@ -1,5 +1,7 @@
 // Creates and deletes tenants and their aliases, and shows and changes their limits.
 import { TENANT_ROTATE } from '../contract/key-routes.ts'
+import { OWN_LIMITS } from '../contract/report-route.ts'
+import type { TenantReport } from '../contract/report-route.ts'
 import type { OutputOf, InputOf } from '../contract/route.ts'
 import { ALIASES, KEYS, LIMIT_ROUTES, SETTING_ROUTES, TENANT_ENSURE } from '../contract/tenant-routes.ts'
 import type { Settings, UsageAndLimits } from '../contract/tenant-routes.ts'
@@ -86,7 +88,12 @@ const LIMIT_NAMES: readonly (keyof LimitChanges)[] = [
 export class LimitsClient extends Resource {
   /** Returns the usage and limits of the client's key. A limit of null means unlimited. */
   async own(options: ReadOptions = {}): Promise<UsageAndLimits> {
-    return this.http.ask(LIMIT_ROUTES.own, {}, options)
+    return this.http.ask(OWN_LIMITS, {}, options)
+  }
+
+  /** The same, with what all nodes together know: how much of the rate limits is used, and why requests were refused. */
+  async report(options: ReadOptions = {}): Promise<UsageAndLimits & { readonly report: TenantReport }> {
+    return (await this.http.ask(OWN_LIMITS, { report: true }, options)) as UsageAndLimits & { report: TenantReport }
   }
 
   /** Returns the usage and limits of any key. Requires the root key. API_KEY_NOT_FOUND, INVALID_TARGET_KEY. */

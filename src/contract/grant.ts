@@ -4,7 +4,7 @@ import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX } from './limits.ts'
 export const PERMISSIONS = ['read', 'write', 'publish', 'subscribe', 'manage'] as const
 /**
  * `read`: get, list, count and watch keys. `write`: change them. `publish` and `subscribe`: events. `manage`: create, list, rotate and
- * delete the tenant's other keys, close its subscriptions, and see its usage and limits.
+ * delete the tenant's other keys, close its subscriptions, and see its settings.
  */
 export type Permission = (typeof PERMISSIONS)[number]
 

@@ -173,7 +173,7 @@ const ACTIVITY = {
   addressLimiter: 'system',
   needs: ['read'],
 } as const
-const FOR_READERS = 'Needs an API key that may read everything. Signed tokens are refused.'
+const FOR_READERS = 'Needs an API key or a ServiceAccount that may read everything. Signed tokens are refused.'
 const ROWS = {
   ...COUNT,
   meaning: `Maximum number to return. Default ${ITERATE_LIMIT_DEFAULT} (also for 0), at most ${ACTIVITY_ROWS_MAX}.`,

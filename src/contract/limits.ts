@@ -357,6 +357,11 @@ export const SLOW_COMMANDS_MAX = 128
 export const CAUSE_RUNNING_MS_MIN = 50
 /** A node begins each kind of report for a tenant at most this often. They do not count toward its rate limit. */
 export const ACTIVITY_INTERVAL_MS = 100
+/** The rates in a tenant's report are the average of this time. */
+export const RATE_USAGE_MS = 5_000
+/** How long a node counts a tenant's refusals, and how many causes it remembers for all tenants together. */
+export const REFUSALS_KEPT_MS = 60 * 60 * 1000
+export const REFUSAL_CAUSES_MAX = 10_000
 /** Connections to one node that run MONITOR, and how much it shows of an argument. */
 export const MONITORS_MAX = 128
 export const MONITORS_PER_TENANT_MAX = 8

@@ -9,13 +9,14 @@ import { KEY_SECRET_RENEW, OPERATOR_KEYS, TENANT_KEYS, TENANT_ROTATE } from './k
 import { CACHE, VALUES } from './key-value-routes.ts'
 import { NODE_ROUTES } from './node-routes.ts'
 import { REDIS, REDIS_LIVE } from './redis-routes.ts'
+import { OWN_LIMITS } from './report-route.ts'
 import type { Route } from './route.ts'
 import { ALIASES, KEYS, LIMIT_ROUTES, PING, SETTING_ROUTES, TENANT_ENSURE, TENANT_RESTORE } from './tenant-routes.ts'
 import { TRANSACTIONS } from './transaction-routes.ts'
 
 const TENANT_AND_KEY_ROUTES: readonly Route[] = [
   PING,
-  LIMIT_ROUTES.own,
+  OWN_LIMITS,
   ...Object.values(SETTING_ROUTES),
   ...Object.values(ALIASES),
   ...Object.values(KEYS),

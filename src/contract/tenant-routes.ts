@@ -19,8 +19,8 @@ import {
 } from './shape.ts'
 import type { Shape, ValueOf } from './shape.ts'
 
-const TENANT = { listener: 'public', auth: 'any', keyLimiter: 'none', addressLimiter: 'system' } as const
-export const ROOT = { ...TENANT, listener: 'private', auth: 'root' } as const
+export const TENANT_ROUTE = { listener: 'public', auth: 'any', keyLimiter: 'none', addressLimiter: 'system' } as const
+export const ROOT = { ...TENANT_ROUTE, listener: 'private', auth: 'root' } as const
 export const ADMIN = { ...ROOT, role: 'admin' } as const
 export const VIEWER = { ...ROOT, role: 'viewer' } as const
 
@@ -51,7 +51,8 @@ export type Limits = ValueOf<typeof LIMITS>
 /** Limits that are absent do not change. Null means unlimited. */
 export const LIMIT_CHANGES = object(allLimits(optional(nullable(integer()))))
 
-export const USAGE_AND_LIMITS = object({ usage: USAGE, limits: named('max_limits', LIMITS) })
+export const USAGE_AND_LIMITS_MEMBERS = { usage: USAGE, limits: named('max_limits', LIMITS) } as const
+export const USAGE_AND_LIMITS = object(USAGE_AND_LIMITS_MEMBERS)
 export type UsageAndLimits = ValueOf<typeof USAGE_AND_LIMITS>
 
 const LIMIT_EFFECTS = [
@@ -76,7 +77,7 @@ export const TENANT_REFERENCE = 'The name of the tenant, its key UUID, its API k
 const TOKEN = string('insi_…')
 const DONE = always('status', 'ok')
 
-export const PING = route('node', TENANT, {
+export const PING = route('node', TENANT_ROUTE, {
   name: 'ping',
   role: 'viewer',
   needs: [],
@@ -93,7 +94,7 @@ export const PING = route('node', TENANT, {
 })
 
 export const ALIASES = {
-  add: route('write', TENANT, {
+  add: route('write', TENANT_ROUTE, {
     name: 'alias.set',
     path: '/alias/set',
     reveals: 'keys',
@@ -103,7 +104,7 @@ export const ALIASES = {
     errors: ['ALIAS_OF_ROOT', 'ALIAS_OF_ALIAS', 'ALIAS_LIMIT_REACHED'],
     meaning: 'Creates another API key for the caller. It shares the same data and limits.',
   }),
-  delete: route('write', TENANT, {
+  delete: route('write', TENANT_ROUTE, {
     name: 'alias.delete',
     path: '/alias/delete',
     audited: true,
@@ -112,7 +113,7 @@ export const ALIASES = {
     errors: ['ALIAS_DELETE_BY_ALIAS', 'ALIAS_NOT_OWNED', 'ALIAS_NOT_FOUND'],
     meaning: "Deletes one of the caller's aliases.",
   }),
-  list: route('read', TENANT, {
+  list: route('read', TENANT_ROUTE, {
     name: 'alias.list',
     path: '/alias/list',
     reveals: 'keys',
@@ -123,13 +124,6 @@ export const ALIASES = {
 } as const
 
 export const LIMIT_ROUTES = {
-  own: route('read', TENANT, {
-    name: 'limits',
-    needs: ['manage'],
-    path: '/limits',
-    output: USAGE_AND_LIMITS,
-    meaning: "Returns the caller's usage and limits. If a limit is absent, there is no limit.",
-  }),
   get: route('read', VIEWER, {
     name: 'admin.limits.get',
     path: '/admin/limits/get',
@@ -171,7 +165,7 @@ const STRICT_TOKENS = optionalField(
 const CACHE_DATABASES = 'The databases, from 0 to 15, in which Redis clients use the cache. All others are durable.'
 
 export const SETTING_ROUTES = {
-  get: route('read', TENANT, {
+  get: route('read', TENANT_ROUTE, {
     name: 'settings.get',
     needs: ['manage'],
     path: '/settings',
@@ -179,7 +173,7 @@ export const SETTING_ROUTES = {
     meaning:
       "Returns the settings of the caller's tenant. `flush_protection` is absent unless the operator has turned it on.",
   }),
-  set: route('write', TENANT, {
+  set: route('write', TENANT_ROUTE, {
     name: 'settings.set',
     needs: ['manage'],
     path: '/settings/set',

@@ -5,6 +5,7 @@ import type { NetworkList } from '../base/network-list.ts'
 import type { RequestTrace } from '../base/request-trace.ts'
 import type { Fault } from '../contract/errors.ts'
 import type { ActivityReports } from '../contract/insight-routes.ts'
+import type { TenantReport } from '../contract/report-route.ts'
 import type { LiveRequest, RedisSubscription } from '../contract/redis-routes.ts'
 import type { Consistency, Route } from '../contract/route.ts'
 import type { Metrics } from '../metrics/metrics.ts'
@@ -35,6 +36,7 @@ export interface HttpDeps
   readonly runRedis: (request: TicketedRequest) => Promise<void>
   readonly liveCommandsOf: (caller: Caller, request: LiveRequest) => Promise<LiveCommand[]>
   readonly activityOf: (caller: Caller) => ActivityReports
+  readonly reportOf: (caller: Caller) => Promise<TenantReport>
   readonly subscribeRedis: (request: RedisSubscription) => Promise<void>
   /** Whether runRedis() can run the command with this name, which is in upper case. */
   readonly isRedisCommand: (name: string) => boolean

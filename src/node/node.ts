@@ -40,6 +40,7 @@ import {
 } from '../recovery/recovery.ts'
 import type { ReplacementRecord } from '../recovery/recovery.ts'
 import { activityOf } from '../redis/session/activity.ts'
+import { reportOf } from '../redis/session/tenant-report.ts'
 import { RedisServer } from '../redis/server.ts'
 import { FormatHold } from '../replication/membership/format-hold.ts'
 import type { ReplicaObserver } from '../replication/replica-observer.ts'
@@ -291,6 +292,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     onReplacement: (order) => replacer.obey(order),
     isRedisCommand: worksOverHttp,
     activityOf: (caller) => activityOf(redisDeps, caller),
+    reportOf: (caller) => reportOf(redisDeps, caller),
     subscribeRedis: (request) => runSubscription(redisDeps, request),
     runRedis: (request) => runRequest(redisDeps, request),
     liveCommandsOf: (caller, request) => liveCommandsOf(redisDeps, caller, request),

@@ -72,7 +72,7 @@ test('every route that returns JSON declares its schema and responds accordingly
   await call('event.shake', {}, key)
   for (const token of [key, ROOT_KEY]) {
     await call('ping', {}, token)
-    await call('limits', {}, token)
+    for (const report of [false, true]) await call('limits', { report }, token)
     await call('key.own', {}, token)
     await call('settings.set', { cache_databases: [1, 9] }, token)
     await call('settings.get', {}, token)

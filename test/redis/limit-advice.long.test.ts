@@ -35,7 +35,7 @@ test.each([
   [true, 'To raise it, set the chart value `tenants.wiki.limits.disk`.'],
 ])('a quota, with Kubernetes: %s', async (isInKubernetes, advice) => {
   const key = await start({ services: { isInKubernetes } })
-  const explanation = `Tenant "wiki" would exceed the disk quota (1 KiB). ${advice}`
+  const explanation = `Tenant "wiki" would exceed the disk quota (1 KiB). ${advice} \`insic tenant limits --report\` shows the usage.`
   expect(await redisError(key, 'SET', 'a', LARGE)).toBe(
     `OOM command not allowed: Disk usage limit exceeded. ${explanation}`,
   )
@@ -62,8 +62,10 @@ test('a quota is not shown to those who cannot ask for it', async () => {
     .setExpirationTime('1h')
     .sign(new TextEncoder().encode(key))
   const writer = (await post(key, 'keys/create', { name: 'app', permissions: ['write'] })) as { key: string }
-  for (const one of [token, writer.key]) {
-    const end = /\. The disk quota would be exceeded\.$/
+  for (const [one, end] of [
+    [token, /\. The disk quota would be exceeded\.$/],
+    [writer.key, /the disk quota \(1 KiB\)\./],
+  ] as const) {
     expect(await redisError(one, 'SET', 'a', LARGE)).toMatch(end)
     expect(await post(one, 'set', { key: 'a', value: LARGE })).toMatchObject({
       hint: expect.stringMatching(end) as string,

@@ -192,9 +192,17 @@ test.each([{ permissions: ['read'], key_prefixes: ['own:'] }, { permissions: ['w
     const app = await connectRestricted(grant)
     expect(await info(app, 'clients', 'memory', 'stats', 'keyspace')).toEqual({
       blocked_clients: '0',
+      ...Object.fromEntries(
+        ['', '_rss', '_dataset', '_peak'].flatMap((part) => [
+          [`used_memory${part}`, '2'],
+          [`used_memory${part}_human`, '2B'],
+        ]),
+      ),
+      maxmemory: '1073741824',
+      maxmemory_human: '1.00G',
       maxmemory_policy: 'noeviction',
     })
-    expect(await app.line('CONFIG GET maxmemory')).toEqual([])
+    expect(await app.line('CONFIG GET maxmemory')).toEqual(['maxmemory', '1073741824'])
     expect(await app.line('CLIENT LIST')).toMatch(/^id=.*\n$/)
     expect(await app.line('MEMORY USAGE a')).toMatchObject({ message: expect.stringMatching(/^NOPERM /) as string })
   },

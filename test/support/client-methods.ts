@@ -262,6 +262,7 @@ export const METHODS: Readonly<Record<string, Method>> = {
   'Aliases.add': [async ({ insi, options }) => (await insi.aliases.add(options)).slice(0, 5), 'insi_'],
   'Aliases.list': [async ({ insi, options }) => Array.isArray(await insi.aliases.list(options)), true],
   'Aliases.delete': [async ({ insi, options }) => insi.aliases.delete(await insi.aliases.add(), options), null],
+  'LimitsClient.report': [async ({ insi, options }) => (await insi.limits.report(options)).report.silentNodes, []],
   'LimitsClient.own': [async ({ insi, options }) => (await insi.limits.own(options)).usage.diskBytes > 0, true],
   'LimitsClient.of': [
     async ({ apiKey, options, root }) => (await root.limits.of(apiKey, options)).usage.diskBytes > 0,

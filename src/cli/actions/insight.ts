@@ -15,6 +15,7 @@ import { CommandFailure, argument, invalidArgument, requireRoot, succeed } from 
 import type { CommandContext } from '../command.ts'
 import { orRemark, abbreviateKey } from '../output.ts'
 import type { Line } from '../output.ts'
+import { showReport } from './report.ts'
 
 export const isKeyId = (key: string): boolean => key.length === KEY_ID_CHARS && GENERATED_KEY.test(key)
 
@@ -194,6 +195,11 @@ const UNCHANGED = -1
 
 export async function showLimits(context: CommandContext): Promise<void> {
   const [key] = context.args
+  if (context.flags['report'] === true) {
+    if (key !== undefined)
+      throw invalidArgument('--report shows your own tenant. Use its API key, and leave out the argument')
+    return showReport(context)
+  }
   if (key !== undefined) requireRoot(context.isRoot, 'api limits <key_value>')
   const client = new LimitsClient(context.http())
   const found = key === undefined ? await client.own() : await client.of(key)

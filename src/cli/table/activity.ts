@@ -11,7 +11,8 @@ const ROWS = rows('20')
 export const ACTIVITY_COMMANDS = commandsOf('key', {
   activity: {
     summary: 'Show what your application does, on all nodes together.',
-    details: 'These commands need an API key that may read everything. See docs/reference/ON-CALL.md.',
+    details:
+      'These commands need an API key or a ServiceAccount that may read everything. For quotas and refused requests, use `tenant limits --report`. See docs/reference/ON-CALL.md.',
     flags: [rows('5')],
     examples: { 'insic activity': 'the first rows of each list' },
     load: async () => (await import('../actions/activity.ts')).activity,

@@ -104,9 +104,14 @@ export const TENANT_COMMANDS = commandsOf('root', {
         content: 'private',
       }),
     ],
+    flags: [flag('--report', 'Ask all nodes how much of each quota is left, and why requests were refused.')],
     access: 'key',
     failure: 'Getting limits failed',
-    examples: { 'insic tenant limits': 'your own', 'insic --root tenant limits shop': "another tenant's" },
+    examples: {
+      'insic tenant limits --report': 'works with every API key and ServiceAccount',
+      'insic tenant limits': 'your own',
+      'insic --root tenant limits shop': "another tenant's",
+    },
     load: async () => (await import('../actions/insight.ts')).showLimits,
   },
   'tenant set-limits': {

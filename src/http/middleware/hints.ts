@@ -6,7 +6,7 @@ import type { ErrorCode } from '../../contract/errors.ts'
 import { OPERATOR_KEY } from '../../contract/key-shapes.ts'
 import { ROUTES } from '../../contract/routes.ts'
 import { isAccountToken } from '../../services/access/service-accounts.ts'
-import type { Caller } from '../../services/requests/caller.ts'
+import { permissionHint } from '../../services/requests/caller.ts'
 import { sessionEndOf } from '../console-session.ts'
 import type { RequestContext } from '../context.ts'
 import { pathOf } from '../query.ts'
@@ -40,14 +40,6 @@ export function hintOf(
   const [name, { port }] =
     route.listener === 'public' ? ['public', node.publicBinding] : ['private', node.privateBinding]
   return `This route is on the ${name} listener${port === 0 ? '' : `, which has port ${port} on this node`}.`
-}
-
-/** The message says what is missing, and whether it can be granted. */
-function permissionHint(caller: Caller | null): string {
-  if (caller?.role !== undefined) return 'Ask someone who has the root key.'
-  if (caller?.account !== undefined) return 'See docs/SERVICE-ACCOUNTS.md for what an account can do.'
-  if (caller?.tokenId === undefined) return ERRORS.PERMISSION_DENIED.hint
-  return 'See docs/TOKENS.md for what a token can allow.'
 }
 
 /** Depends only on the text that was sent, so it reveals nothing about the keys that exist. */

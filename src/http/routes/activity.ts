@@ -1,4 +1,4 @@
-// The routes that show a tenant what its application does.
+// The routes that show a tenant what its application does, and how much of its quotas is left.
 import { delay } from '../../base/clock.ts'
 import type { NetworkList } from '../../base/network-list.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -11,8 +11,9 @@ import {
   ITERATE_LIMIT_DEFAULT,
   WAITING_MS_MAX,
 } from '../../contract/limits.ts'
+import { OWN_LIMITS } from '../../contract/report-route.ts'
 import { TRUNCATED_HEADER } from '../../contract/route.ts'
-import { requireEverything } from '../../services/access/grants.ts'
+import { requireEverything, requireTeam } from '../../services/access/grants.ts'
 import type { Caller } from '../../services/requests/caller.ts'
 import { KeyedSemaphore } from '../../services/requests/keyed-semaphore.ts'
 import type { Handlers, HttpDeps } from '../context.ts'
@@ -29,15 +30,23 @@ const rowsOf = (limit: number | null): number => Math.min(limit || ITERATE_LIMIT
 
 export function activityHandlers(deps: HttpDeps, trustedProxies: NetworkList): Handlers {
   const turns = new KeyedSemaphore<string>({ runningMax: 1, waitingMax: WAITING_MS_MAX / ACTIVITY_INTERVAL_MS })
-  const begin = (caller: Caller, report: string): Promise<void> => {
-    requireEverything(caller)
-    return new Promise((resolve, reject) => {
+  const turnOf = (caller: Caller, report: string): Promise<void> =>
+    new Promise((resolve, reject) => {
       const pause = (): Promise<void> => (resolve(), delay(deps.clock, ACTIVITY_INTERVAL_MS))
       turns.run(`${caller.tenantId} ${report}`, pause).catch(reject)
     })
+  const begin = (caller: Caller, report: string): Promise<void> => {
+    requireEverything(caller)
+    return turnOf(caller, report)
   }
   const reportsFor = (caller: Caller, report: string) => begin(caller, report).then(() => deps.activityOf(caller))
   return {
+    ...routeHandler(OWN_LIMITS, async ({ report }, { caller, consistency }) => {
+      requireTeam(caller)
+      if (report === true) await turnOf(caller, 'report')
+      const own = await deps.services.limits.own(caller, consistency)
+      return report === true ? { ...own, report: await deps.reportOf(caller) } : own
+    }),
     ...routeHandler(COLLECTIONS, async (input, { caller, consistency, headers, signal }) => {
       await begin(caller, 'collections')
       const limit = Math.min(rowsOf(input.limit), ACTIVITY_COLLECTIONS_MAX)

@@ -105,7 +105,6 @@ export function tenantHandlers(deps: HttpDeps): Handlers {
     ),
     ...routeHandler(OPERATOR_KEYS.list, (_input, { caller, consistency }) => operatorKeys.list(caller, consistency)),
     ...routeHandler(OPERATOR_KEYS.revoke, ({ key }, { caller }) => operatorKeys.revoke(caller, key.trim())),
-    ...routeHandler(LIMIT_ROUTES.own, (_input, { caller, consistency }) => limits.own(caller, consistency)),
     ...routeHandler(LIMIT_ROUTES.get, ({ apiKey }, { caller, consistency }) => limits.get(caller, apiKey, consistency)),
     ...routeHandler(
       LIMIT_ROUTES.set,

@@ -93,6 +93,7 @@ const QUESTIONS = {
   clients: about(anything),
   hotKeys: about(anything),
   monitor: about(anything),
+  report: about(anything),
 }
 type Name = keyof typeof QUESTIONS
 type Asked<Of extends Name> = ValueOf<(typeof QUESTIONS)[Of]['asked']>

@@ -5,7 +5,7 @@ import type { Grant, GrantSpace, Permission, Rule } from '../../contract/grant.t
 import type { Input } from '../../contract/route.ts'
 import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
-import { mayQuote, subjectOf } from '../requests/caller.ts'
+import { mayQuote, subjectOf, usesSignedToken } from '../requests/caller.ts'
 import type { Caller, Holder } from '../requests/caller.ts'
 import { latin1OfTopic, unsharded } from '../streams/events/binary-topics.ts'
 import { coversTopics, parsePattern } from '../streams/events/topics.ts'
@@ -167,18 +167,27 @@ export function mayRead({ grants }: Granted, { name, number, space }: Database &
   )
 }
 
-/** Signed tokens never may, because they are given to the users of an application, who must not observe each other. */
-export function mayReadEverything({ grants, tokenId }: Pick<Caller, 'grants' | 'tokenId'>): boolean {
+/** API keys and ServiceAccounts belong to the team that runs an application. Signed tokens are given to its users. */
+export const isOfTeam = (caller: Holder): boolean => !usesSignedToken(caller)
+
+/** For the usage, quotas and refusals of the whole tenant. Throws PERMISSION_DENIED. */
+export function requireTeam(caller: Holder): void {
+  if (!isOfTeam(caller)) throw insiError('PERMISSION_DENIED', 'This needs an API key or a ServiceAccount')
+}
+
+/** Signed tokens never may, because the users of an application must not observe each other. */
+export function mayReadEverything(caller: Granted): boolean {
   const readsAll = (rule: Rule): boolean =>
     rule.permissions.includes('read') && rule.keyPrefixes === null && !isNarrow(rule)
   const hasAll = ({ rules }: Grant): boolean =>
     SPACES.every((space) => rules.some((rule) => readsAll(rule) && rule.spaces.includes(space)))
-  return tokenId === undefined && grants.every(hasAll)
+  return isOfTeam(caller) && caller.grants.every(hasAll)
 }
 
 /** For what shows the names of any keys, or other clients. Throws PERMISSION_DENIED. */
-export function requireEverything(caller: Pick<Caller, 'grants' | 'tokenId'>): void {
-  if (!mayReadEverything(caller)) throw insiError('PERMISSION_DENIED', 'This needs an API key that may read everything')
+export function requireEverything(caller: Granted): void {
+  if (!mayReadEverything(caller))
+    throw insiError('PERMISSION_DENIED', 'This needs an API key or a ServiceAccount that may read everything')
 }
 
 /** Whether the caller has the permission for all values and cache entries. */

@@ -47,6 +47,16 @@ export class RateTokens {
     return own.then((denial) => denial ?? rates.admit(tenant, count))
   }
 
+  /** The operations per second that this node has allowed for the limits of a tenant, and for that of one of its keys. */
+  usageOf(tenantId: TenantId, keyUuid: string): Record<RateClass | 'key', number> {
+    const { usage } = this.#deps.rates
+    return {
+      data: usage.perSecond({ tenantId, rateClass: 'data', keyUuid: null }),
+      events: usage.perSecond({ tenantId, rateClass: 'events', keyUuid: null }),
+      key: usage.perSecond({ tenantId, rateClass: 'data', keyUuid }),
+    }
+  }
+
   /** Throws RATE_LIMITED, or INVALID_FIELD if the limit never allows that many events at once. */
   takeOrRefuse(caller: Caller, rateClass: RateClass, count: number): Promise<void> | undefined {
     const settle = (denial: RateVerdict): undefined => {

@@ -9,6 +9,7 @@ import type { Config } from '../../config/config.ts'
 import { ERRORS, isErrorCode } from '../../contract/errors.ts'
 import type { ErrorCode, Fault } from '../../contract/errors.ts'
 import * as FIXED from '../../contract/limits.ts'
+import type { Refusal } from '../../contract/report-route.ts'
 import { READ_WAITERS_MAX } from '../../peers/replicator.ts'
 import { ALIASES_PER_TENANT_MAX } from '../../state/apply/api-keys.ts'
 import type { TenantLimits } from '../../state/commands/commands.ts'
@@ -16,19 +17,7 @@ import { HEAP_BYTES_PER_CONNECTION, HEAP_SHARES } from '../admission/memory/clie
 import type { ClientMemory } from '../admission/memory/client-memory.ts'
 import { WATCH_RING_BYTES_MAX, WATCH_RING_REVISIONS_MAX } from '../streams/changes/change-window.ts'
 
-/** The label in `insi_refusals_total`. `protocol` is for requests that do not arrive properly, which is normal on a public port. */
-export type RefusalReason =
-  | 'disk'
-  | 'memory'
-  | 'events'
-  | 'subscribers'
-  | 'size'
-  | 'time'
-  | 'flush'
-  | 'permission'
-  | 'rate'
-  | 'protocol'
-  | 'capacity'
+export type RefusalReason = Refusal['reason']
 
 /** An error. Its text never decides which limit caused it. */
 export interface Failure {

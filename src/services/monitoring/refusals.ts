@@ -1,18 +1,26 @@
-// Says which limit has refused or disconnected a tenant, and how to raise it: to the client, and in the metrics, the log and the problems of
-// the node.
+// Says which limit has refused or disconnected a tenant, and how to raise it: to the client, in the tenant's report, and in the metrics, the
+// log and the problems of the node.
 import { shellQuoted } from '../../base/shell-quoted.ts'
+import { timeText } from '../../base/time-text.ts'
+import { ERRORS, isErrorCode } from '../../contract/errors.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
 import type { NodeProblems } from '../../contract/node-routes.ts'
-import { LIMIT_ROUTES } from '../../contract/tenant-routes.ts'
+import type { Refusal } from '../../contract/report-route.ts'
+import type { Change } from '../../state/changes.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import { DECLARED_KEY_NAME } from '../../state/tables/tenant-table.ts'
 import type { TenantRecord } from '../../state/tables/tenant-table.ts'
-import { mayUse } from '../access/grants.ts'
+import { isOfTeam } from '../access/grants.ts'
 import type { Owner } from '../admission/memory/byte-budget.ts'
 import type { Parts } from '../parts.ts'
-import type { Caller } from '../requests/caller.ts'
+import { permissionHint } from '../requests/caller.ts'
+import type { Caller, Holder } from '../requests/caller.ts'
+import { regularWork } from '../requests/regular-work.ts'
+import type { RegularWork } from '../requests/regular-work.ts'
 import { CURES } from './health.ts'
 import { LIMITS, bytes, limitOf, otherReasonOf } from './limit-list.ts'
 import type { Failure, Limit, LimitFacts, LimitKey, RefusalReason } from './limit-list.ts'
+import { RefusalHistory } from './refusal-history.ts'
 import type { LoadHistory } from './request-history.ts'
 
 /** `text` is for refusals without a limit. Unless `isProblem` says otherwise, only those with a limit are problems. */
@@ -40,6 +48,9 @@ const LOG_INTERVAL_MS = 60_000
 // Both count from the last refusal.
 const SHOWN_MS = 5 * 60_000
 const REMEMBERED_MS = 15 * 60_000
+const SWEEP_INTERVAL_MS = 60_000
+
+const SEE_REPORT = ' `insic tenant limits --report` shows the usage.'
 
 /** Only a number is taken from an error, because its text can contain a key. */
 const STATED_SIZE = /The limit [a-z ]*is (\d{1,15})( bytes| MiB| ms)?/
@@ -68,7 +79,17 @@ interface Shown {
   problem: Pick<NodeProblems['problems'][number], 'cure' | 'runbook' | 'text'> | null
 }
 
+/** The latest refusal of a tenant with one cause. */
+interface Noted extends Pick<Refusal, 'cause' | 'lastRequest' | 'limit' | 'reason'> {
+  /** Without the advice on raising the limit. */
+  readonly hint: string
+  readonly reached: Limit | undefined
+}
+
 export class Refusals {
+  /** The node starts and stops it. */
+  readonly upkeep: RegularWork
+  readonly #history: RefusalHistory<Noted>
   readonly #deps: RefusalsDeps
   readonly #load: LoadHistory
   readonly #byReason = new Map<RefusalReason, Map<string, Refused>>()
@@ -76,6 +97,10 @@ export class Refusals {
   constructor(deps: RefusalsDeps, load: LoadHistory) {
     this.#deps = deps
     this.#load = load
+    const { clock, reader } = deps
+    this.#history = new RefusalHistory(clock.nowMs())
+    const exists = (tenantId: TenantId): boolean => reader.tenant(tenantId) !== undefined
+    this.upkeep = regularWork(clock, SWEEP_INTERVAL_MS, () => void this.#history.sweep(clock.nowMs(), exists))
   }
 
   /** `text`, followed by the limit, its size and how to raise it. Only `text` if no limit is the cause. */
@@ -85,16 +110,18 @@ export class Refusals {
     if (limit === undefined) return text
     const start = text.replace(/\.$/, '')
     const words = wordsFor(limit)
-    if (!mayKnow(caller, limit)) return `${start}. The ${limit.name} ${words.ofLimit}.`
+    // Strangers and the users of an application learn nothing about the setup.
+    if (caller === null || !isOfTeam(caller)) return `${start}. The ${limit.name} ${words.ofLimit}.`
     const who = tenant === undefined ? 'A client' : `Tenant ${JSON.stringify(tenant.name)}`
     const size = this.#sizeOf(limit, cause, tenant)
     const what = `${limit.name} (${size})`
     const sentence = limit.isOfCluster ? `The ${what} ${words.ofLimit}` : `${who} ${words.ofTenant} the ${what}`
-    return `${start}. ${sentence}. ${this.#adviceFor(limit, tenant)}`
+    const isQuota = typeof limit.remedy === 'object' && 'quota' in limit.remedy
+    return `${start}. ${sentence}. ${this.#adviceFor(limit, tenant)}${isQuota ? SEE_REPORT : ''}`
   }
 
   /** Returns false, and does nothing, for an error that is not a refusal. */
-  note(owner: Owner, cause: Cause, route: string, requestId?: string): boolean {
+  note(owner: (Owner & Holder) | null, cause: Cause, route: string, requestId?: string): boolean {
     const tenant = this.#tenantOf(owner)
     const limit = this.#limitFor(cause, tenant)
     const reason = limit?.reason ?? (typeof cause === 'string' ? undefined : otherReasonOf(cause))
@@ -102,13 +129,17 @@ export class Refusals {
     const { clock, log } = this.#deps
     const [name, nowMs] = [tenant?.name ?? (owner === null ? NO_TENANT : OTHER_TENANTS), clock.nowMs()]
     const one = this.#count(name, reason, nowMs)
+    const size = limit && this.#sizeOf(limit, cause, tenant)
+    if (owner !== null && tenant !== undefined) {
+      const noted = { reason, ...described(owner, cause, reason, limit), limit: size ?? null, lastRequest: route }
+      this.#history.add(owner.tenantId, noted.cause, { ...noted, reached: limit }, nowMs)
+    }
     const shown = one.limits.get(limit?.name) ?? { sinceMs: nowMs, lastMs: 0, loggedMs: -Infinity, problem: null }
     one.limits.set(limit?.name, shown)
     shown.lastMs = nowMs
     if (nowMs - shown.loggedMs < LOG_INTERVAL_MS) return true
     shown.loggedMs = nowMs
     const { isProblem = limit !== undefined, runbook = 'InsiTenantRefused', text }: About = REASONS[reason]
-    const size = limit && this.#sizeOf(limit, cause, tenant)
     const because =
       limit === undefined ? text : `${limit.isOfCluster ? 'of' : wordsFor(limit).ofRequests} the ${limit.name}`
     const hint = limit === undefined ? CURES[runbook] : this.#adviceFor(limit, tenant)
@@ -124,6 +155,22 @@ export class Refusals {
       `requests of a tenant are refused, because ${because}`,
     )
     return true
+  }
+
+  onApplied(changes: readonly Change[]): void {
+    for (const one of changes)
+      if (one.type === 'entity-restored' && one.replacedId !== null) this.#history.move(one.replacedId, one.tenantId)
+  }
+
+  /** For the tenant's report. */
+  of(tenantId: TenantId): { readonly refusals: readonly Refusal[]; readonly completeSinceMs: number | null } {
+    const { clock, reader } = this.#deps
+    const { causes, completeSinceMs } = this.#history.of(tenantId, clock.nowMs())
+    const refusals = causes.map(({ count, last: { hint, reached, ...last }, lastMs }) => {
+      const advice = reached === undefined ? '' : this.#adviceFor(reached, reader.tenant(tenantId))
+      return { ...last, count, lastAt: timeText(lastMs), hint: `${hint} ${advice}`.trim() }
+    })
+    return { refusals, completeSinceMs }
   }
 
   get recent(): readonly Readonly<Refused>[] {
@@ -220,8 +267,16 @@ const REACHED = { ofLimit: 'has been reached', ofTenant: 'has reached', ofReques
 const wordsFor = ({ reason }: Limit) =>
   reason === 'disk' || reason === 'memory' || reason === 'size' ? EXCEEDED : REACHED
 
-/** Strangers and the users of an application learn nothing about the setup. A quota is only for those who can ask for it. */
-function mayKnow(caller: Caller | null, { remedy }: Limit): boolean {
-  if (caller === null || caller.tokenId !== undefined) return false
-  return typeof remedy === 'string' || !('quota' in remedy) || mayUse(caller, LIMIT_ROUTES.own)
+/** Uses only fixed texts, so a tenant has few causes, and they name no key. */
+function described(holder: Holder, cause: Cause, reason: RefusalReason, limit: Limit | undefined) {
+  if (reason === 'permission') {
+    const who = holder.account ? 'A ServiceAccount' : isOfTeam(holder) ? 'An API key' : 'A signed token'
+    return { cause: `${who} lacks a permission`, hint: permissionHint(holder) }
+  }
+  const code = typeof cause === 'string' ? '' : cause.code
+  // The hint of that code only refers to the message.
+  const hint = isErrorCode(code) && code !== 'COMMAND_FAILED' ? ERRORS[code].hint : ''
+  const { text = reason }: About = REASONS[reason]
+  const name = limit?.name ?? text
+  return { cause: name.charAt(0).toUpperCase() + name.slice(1), hint }
 }

@@ -1,5 +1,6 @@
 // The authenticated caller of a request.
 import { isDeepStrictEqual } from 'node:util'
+import { ERRORS } from '../../contract/errors.ts'
 import type { Grant, Role } from '../../contract/grant.ts'
 import { ACCOUNT_PREFIX } from '../../contract/service-accounts.ts'
 import type { TenantId } from '../../state/commands/commands.ts'
@@ -73,6 +74,14 @@ export function subjectOf({ account, kind, tokenId }: Holder): string {
   return kind === undefined ? 'This client' : 'This API key'
 }
 
+/** What to do about PERMISSION_DENIED. Its message says what is missing, and whether it can be granted. */
+export function permissionHint(holder: (Holder & { readonly role?: Role }) | null): string {
+  if (holder?.role !== undefined) return 'Ask someone who has the root key.'
+  if (holder?.account !== undefined) return 'See docs/SERVICE-ACCOUNTS.md for what an account can do.'
+  if (holder?.tokenId === undefined) return ERRORS.PERMISSION_DENIED.hint
+  return 'See docs/TOKENS.md for what a token can allow.'
+}
+
 export const endOfAccount = ({ hasEnded, name }: Account): string =>
   hasEnded
     ? `The ${accountText(name)} has been removed from its tenant, or has lost a permission`
@@ -85,5 +94,4 @@ export const isRenewal = (next: Caller, earlier: Caller): boolean =>
     (next.presentedKeyUuid === earlier.presentedKeyUuid && isDeepStrictEqual(next.grants, earlier.grants)))
 
 /** Any user of an application may have a signed token, so their jobs get only a share of the time. An account is the application itself. */
-export const usesSignedToken = ({ account, tokenId }: Pick<Caller, 'account' | 'tokenId'>): boolean =>
-  tokenId !== undefined && account === undefined
+export const usesSignedToken = ({ account, tokenId }: Holder): boolean => tokenId !== undefined && account === undefined

@@ -41,6 +41,9 @@ const LOST: Readonly<Record<string, readonly string[]>> = {
   'key: manage a prefix': ['SCRIPT FLUSH', 'SLOWLOG RESET', '/events/purge {}', '/events/shake {}'],
 }
 
+/** Every API key can now see the quotas of its tenant. */
+const isGained = (credential: Credential, request: string): boolean => 'key' in credential && request === '/limits'
+
 /** The release could not create these API keys. They equal the one with the permissions that follow from their scopes. */
 const NEW: Readonly<Record<string, object>> = {
   'key: only a prefix': { permissions: ['read', 'write'] },
@@ -72,6 +75,10 @@ test.each(Object.entries(credentials))('%s may do no more than before', async (n
   const expected =
     name in NEW && 'key' in credential
       ? ((await tried({ key: { ...credential.key, ...NEW[name] } })) ?? 'refused')
-      : (may?.filter((request) => LOST[name]?.includes(request) !== true) ?? null)
+      : may &&
+        requests.filter(
+          (request) =>
+            isGained(credential, request) || (may.includes(request) && LOST[name]?.includes(request) !== true),
+        )
   expect(await tried(credential)).toEqual(REFUSED.includes(name) ? null : expected)
 })

@@ -109,7 +109,7 @@ test('what no account or token can be granted needs an API key', async () => {
     .setProtectedHeader({ alg: 'HS256', kid: key.slice(0, KEY_ID_CHARS) })
     .sign(Buffer.from(key))
   for (const token of [await tokenOf('api'), signed]) {
-    const answers = await Promise.all(['limits', 'alias/list', 'activity/clients'].map((path) => call(path, token)))
+    const answers = await Promise.all(['settings', 'alias/list', 'keys/list'].map((path) => call(path, token)))
     const reply = await (await node.connect(token)).line('SLOWLOG GET')
     for (const text of [...answers.map(({ hint, message }) => `${message} ${hint}`), messageOf(reply)]) {
       expect(text).toMatch(/This needs .*API key/)

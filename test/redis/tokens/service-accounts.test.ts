@@ -209,9 +209,9 @@ test('an account only has its permissions, whatever its token claims', async () 
   expect(await redis.line('GET a')).toBeNull()
 })
 
-test('an account manages no keys, observes no clients and opens no links', async () => {
-  const routes = ROUTES.filter(({ path }) => /\/(keys\/(?!own)|alias\/|settings\/set|activity\/)/.test(path))
-  expect(routes.length).toBeGreaterThan(10)
+test('an account manages no keys and opens no links', async () => {
+  const routes = ROUTES.filter(({ path }) => /\/(keys\/(?!own)|alias\/|settings\/set)/.test(path))
+  expect(routes.length).toBeGreaterThan(8)
   for (const { kind, listener, path } of routes) {
     const answer = await node.http.call(listener, path, { token, body: kind === 'write' ? {} : undefined })
     expect([path, answer.status]).toEqual([path, 403])

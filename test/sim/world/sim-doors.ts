@@ -54,6 +54,7 @@ export async function openDoors(
     onWitnessReport: notSimulated,
     onReplacement: notSimulated,
     activityOf: notSimulated,
+    reportOf: notSimulated,
     subscribeRedis: notSimulated,
     liveCommandsOf: notSimulated,
   }).public

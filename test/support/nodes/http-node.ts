@@ -16,6 +16,7 @@ import { createHttp } from '../../../src/http/create-http.ts'
 import type { HttpListeners } from '../../../src/http/create-http.ts'
 import { Metrics } from '../../../src/metrics/metrics.ts'
 import { activityOf } from '../../../src/redis/session/activity.ts'
+import { reportOf } from '../../../src/redis/session/tenant-report.ts'
 import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
 import { openCacheState } from '../../../src/cache/cache-state.ts'
 import type { CacheState } from '../../../src/cache/cache-state.ts'
@@ -163,6 +164,7 @@ export class HttpNode {
       }),
       isRedisCommand: worksOverHttp,
       activityOf: (caller) => activityOf(this.connectionDeps, caller),
+      reportOf: (caller) => reportOf(this.connectionDeps, caller),
       subscribeRedis: (request) => runSubscription(this.connectionDeps, request),
       runRedis: (request) => runRequest(this.connectionDeps, request),
       liveCommandsOf: (caller, request) => liveCommandsOf(this.connectionDeps, caller, request),

@@ -1,7 +1,6 @@
 // INFO. To a client, the server is its own tenant on all nodes. Any API key can send it, and sees only what its permissions allow.
 import { machine, totalmem } from 'node:os'
-import { LIMIT_ROUTES } from '../../../contract/tenant-routes.ts'
-import { mayList, mayUse, requireAccess } from '../../../services/access/grants.ts'
+import { isOfTeam, mayList, mayUse, requireAccess } from '../../../services/access/grants.ts'
 import type { Caller } from '../../../services/requests/caller.ts'
 import { isSharded } from '../../../services/streams/events/binary-topics.ts'
 import { databasesOf, permittedKeyCount, storedKeysIn } from '../../nodes/stored-keys.ts'
@@ -22,8 +21,8 @@ const FIGURES_WAIT_MS = 250
 /** Finding this out reads several files. */
 const SYSTEM_MEMORY_BYTES = Math.min(totalmem(), process.constrainedMemory() || Infinity)
 
-/** Only for callers that can ask for the usage of their tenant over HTTP. */
-const usageFor = (caller: Caller, facts: Facts): Facts => (mayUse(caller, LIMIT_ROUTES.own) ? facts : {})
+const maySeeStatistics = (caller: Caller): boolean => mayUse(caller, { needs: ['manage'] })
+const statisticsFor = (caller: Caller, facts: Facts): Facts => (maySeeStatistics(caller) ? facts : {})
 
 /**
  * The sums of all nodes. One that does not answer keeps its counters, but has no clients. Figures whose names begin with `shared_` count
@@ -67,17 +66,15 @@ export function memoryOf({ database: { space }, deps, tenant }: RedisConnection,
   const usedBytes = reader.usage(caller.tenantId, services.clock.nowMs())[kind]
   tenant.peakBytes[space] = Math.max(tenant.peakBytes[space], usedBytes)
   return {
-    ...usageFor(
-      caller,
+    ...(isOfTeam(caller) &&
       withUnits({
         used_memory: usedBytes,
         used_memory_rss: usedBytes,
         used_memory_dataset: usedBytes,
         used_memory_peak: tenant.peakBytes[space],
-        total_system_memory: SYSTEM_MEMORY_BYTES,
+        ...statisticsFor(caller, { total_system_memory: SYSTEM_MEMORY_BYTES }),
         maxmemory: reader.tenant(caller.tenantId)?.limits[kind] ?? 0,
-      }),
-    ),
+      })),
     maxmemory_policy: space === 'cache' && config.cache.eviction === 'evict' ? 'allkeys-lru' : 'noeviction',
   }
 }
@@ -154,13 +151,13 @@ const SECTIONS: Readonly<Record<string, Section>> = {
   Clients: async ({ deps }, caller, figures) => ({
     blocked_clients: 0,
     ...only(/^(\w+_clients|clients_\w+|total_watched_keys)$/, await figures()),
-    ...usageFor(caller, { maxclients: clientsMaxIn(deps.services.capacities.redis) }),
+    ...statisticsFor(caller, { maxclients: clientsMaxIn(deps.services.capacities.redis) }),
   }),
   Memory: async (connection, caller, figures) => {
     const all = await figures()
     return {
       ...memoryOf(connection, caller),
-      ...usageFor(caller, {
+      ...statisticsFor(caller, {
         used_memory_scripts: all['shared_script_bytes'],
         number_of_cached_scripts: all['shared_script_count'],
         mem_clients_normal: all['mem_clients_normal'],
@@ -181,7 +178,7 @@ const SECTIONS: Readonly<Record<string, Section>> = {
     aof_last_rewrite_time_sec: -1,
   }),
   Stats: async (connection, caller, figures) =>
-    mayUse(caller, LIMIT_ROUTES.own) ? statsOf(connection, caller, await figures()) : {},
+    maySeeStatistics(caller) ? statsOf(connection, caller, await figures()) : {},
   Replication: ({ deps }) => ({
     role: 'master',
     connected_slaves: 0,
@@ -199,8 +196,7 @@ export async function info(connection: RedisConnection, [, ...names]: readonly B
   const isAll = wanted.has('ALL') || wanted.has('EVERYTHING')
   const isDefault = wanted.size === 0 || wanted.has('DEFAULT')
   let asked: Promise<Figures> | undefined
-  const figures = async (): Promise<Figures> =>
-    mayUse(caller, LIMIT_ROUTES.own) ? (asked ??= figuresOf(connection)) : {}
+  const figures = async (): Promise<Figures> => (maySeeStatistics(caller) ? (asked ??= figuresOf(connection)) : {})
   const sections: string[] = []
   for (const [name, factsOf] of Object.entries(SECTIONS)) {
     if (!isAll && !(isDefault && name !== 'Commandstats') && !wanted.has(name.toUpperCase())) continue

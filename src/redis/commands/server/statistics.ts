@@ -1,5 +1,4 @@
 // Shows a tenant the statistics of its commands, in Valkey's formats.
-import { LIMIT_ROUTES } from '../../../contract/tenant-routes.ts'
 import { mayReadEverything, requireAccess, requireTenantManager } from '../../../services/access/grants.ts'
 import type { NotedCommand } from '../../../services/monitoring/slow-commands.ts'
 import { integerOf } from '../../protocol/arguments.ts'
@@ -31,7 +30,7 @@ export function statisticsIn(figures: Figures, start: string): Record<string, st
 async function slowOf(connection: RedisConnection, isReset = false): Promise<NotedCommand[]> {
   const caller = await connection.authenticated()
   if (isReset) requireTenantManager(caller)
-  else requireAccess(caller, LIMIT_ROUTES.own)
+  else requireAccess(caller, { needs: ['manage'] })
   const all = await clientsOf(connection).everywhere('slow', { isReset })
   return all.flat().sort((one, other) => other.timeMs - one.timeMs)
 }

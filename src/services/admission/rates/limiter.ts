@@ -27,6 +27,7 @@ import type { RateTokenRequestResult } from './accounts.ts'
 import { TokenBuckets } from './buckets.ts'
 import { ASK_AGAIN, Recall, creditOf, heldBackOf } from './credit.ts'
 import type { RecallDeps, Recalled } from './credit.ts'
+import { RateUsage } from './usage.ts'
 
 /**
  * The buckets of a new leader start to fill after this delay, because other nodes may still be deciding on their own until then. Must be at
@@ -81,6 +82,8 @@ interface Asked extends RateSubject {
 const BUCKETS = { entriesMax: RATE_ENTRIES_MAX, idleMsMax: Number.POSITIVE_INFINITY }
 
 export class RateLimiter {
+  /** What this node has allowed, even without a limit. */
+  readonly usage: RateUsage
   readonly #deps: RateLimiterDeps
   /** Used while this node is the leader. */
   readonly #buckets = new TokenBuckets<number | string>({ ...BUCKETS, unknown: 'empty' })
@@ -96,6 +99,7 @@ export class RateLimiter {
   constructor(deps: RateLimiterDeps) {
     this.#deps = deps
     const { channel, clock, observer } = deps
+    this.usage = new RateUsage(clock)
     this.#accounts = new RateAccounts({
       clock,
       channel,
@@ -122,6 +126,13 @@ export class RateLimiter {
    * below the limit. A request for more data operations than the limit allows at once delays later ones. Never rejects.
    */
   admit(subject: RateSubject, count = 1): RateVerdict | Promise<RateVerdict> {
+    const verdict = this.#decide(subject, count)
+    if (verdict === null) this.usage.add(subject, count)
+    else if (verdict instanceof Promise) void verdict.then((denial) => denial ?? this.usage.add(subject, count))
+    return verdict
+  }
+
+  #decide(subject: RateSubject, count: number): RateVerdict | Promise<RateVerdict> {
     const { tenantId, keyUuid, rateClass } = subject
     if (tenantId === ROOT_TENANT_ID) return null
     const limit = this.#limitOf(subject)
