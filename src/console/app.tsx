@@ -18,7 +18,8 @@ import { CachePage, ValuesPage } from './key-values-page.tsx'
 import { ApiKeysPage } from './keys-page.tsx'
 import { OperatorsPage } from './admin/operators-page.tsx'
 import { ActionForm, Button, FormWindows, Problem, useLoaded } from './parts.tsx'
-import { ShownIdentity, may, mayList, openTenant, showIdentity } from './session.ts'
+import { mayUse } from './reach.ts'
+import { ShownIdentity, may, openTenant, showIdentity } from './session.ts'
 import type { Identity } from './session.ts'
 import { checkSession, dismissNotice, signIn, signOut, useSession } from './sign-in.ts'
 import { TenantsPage } from './admin/tenants-page.tsx'
@@ -40,9 +41,9 @@ const TABS: readonly Tab[] = [
   { page: 'tenants', title: 'Tenants', isFor: isOperator, Page: TenantsPage },
   { page: 'operators', title: 'Operators', isFor: isRoot, Page: OperatorsPage },
   { page: 'audit', title: 'Audit log', isFor: isOperator, Page: AuditLogPage },
-  { page: 'values', title: 'Values', isFor: (identity) => mayList(identity, 'value'), Page: ValuesPage },
-  { page: 'cache', title: 'Cache', isFor: (identity) => mayList(identity, 'cache'), Page: CachePage },
-  { page: 'files', title: 'Files', isFor: (identity) => mayList(identity, 'blob'), Page: FilesPage },
+  { page: 'values', title: 'Values', isFor: (identity) => mayUse(identity, 'value'), Page: ValuesPage },
+  { page: 'cache', title: 'Cache', isFor: (identity) => mayUse(identity, 'cache'), Page: CachePage },
+  { page: 'files', title: 'Files', isFor: (identity) => mayUse(identity, 'blob'), Page: FilesPage },
   {
     page: 'events',
     title: 'Events',

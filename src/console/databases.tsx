@@ -1,12 +1,15 @@
 // Chooses a database of the values or the cache. The console escapes keys, so that it can show and use those that are not text.
+import { useEffect } from 'preact/hooks'
 import type { KeyValueStore } from '../client/key-values.ts'
 import { DATABASE_COUNT, STANDARD_DATABASE } from '../contract/limits.ts'
-import { open } from './address.ts'
+import { open, useView } from './address.ts'
 import { useLoaded } from './parts.tsx'
-import { insi } from './session.ts'
+import { databasesOf, isEmpty, reachOf, reachUnder } from './reach.ts'
+import type { Reach } from './reach.ts'
+import { insi, useIdentity } from './session.ts'
 import type { StoreName } from './session.ts'
 
-const NUMBERS = Array.from({ length: DATABASE_COUNT }, (_, number) => number)
+const USED_INTERVAL_MS = 15_000
 
 export interface Place {
   readonly page: StoreName
@@ -28,33 +31,80 @@ export function storeOf(place: Place): KeyValueStore {
   return insi[place.page].in(scopeOf(place))
 }
 
-/** The databases that have keys with the prefix. Empty until that is known. */
-export function useDatabases(page: StoreName, prefix: string): readonly number[] {
-  return useLoaded((signal) => insi[page].databases(prefix, { signal }), [page, prefix]).value ?? []
+const numberOf = (place: Place): number => scopeOf(place).db ?? STANDARD_DATABASE[spaceOf(place.page)]
+
+/** The database in the address, or else the first one that the identity may use. */
+export function usePlace(page: StoreName): Place {
+  const { db = '' } = useView()
+  const allowed = databasesOf(useIdentity(), spaceOf(page))
+  const wanted = numberOf({ page, db })
+  return placeOf(page, allowed.includes(wanted) ? wanted : (allowed[0] ?? wanted))
 }
+
+/** What the identity may read or write on this page, in the database that is open. */
+export function useReach(page: string, permission: 'read' | 'write'): Reach {
+  const place = usePlace(page === 'cache' ? page : 'values')
+  const identity = useIdentity()
+  return page === 'files'
+    ? reachOf(identity, permission, 'blob')
+    : reachOf(identity, permission, spaceOf(place.page), numberOf(place))
+}
+
+/** Where a list begins unless the address says otherwise. */
+export function firstPrefixOf({ keys, prefixes: [first = '', ...others] }: Reach): string {
+  return keys.length + others.length === 0 ? first : ''
+}
+
+function useUsed(page: StoreName, prefix: string) {
+  const identity = useIdentity()
+  const load = async (signal: AbortSignal): Promise<number[]> => {
+    // The route needs the right for the standard database.
+    const readable = reachOf(identity, 'read', spaceOf(page), numberOf({ page, db: '' }))
+    const used = new Set<number>()
+    for (const one of reachUnder(readable, prefix).prefixes)
+      for (const number of await identity.insi[page].in(scopeOf({ page, db: '' })).databases(one, { signal }))
+        used.add(number)
+    return databasesOf(identity, spaceOf(page)).filter(
+      (number) => used.has(number) && !isEmpty(reachOf(identity, 'read', spaceOf(page), number)),
+    )
+  }
+  return useLoaded(load, [page, prefix], { refreshMs: USED_INTERVAL_MS })
+}
+
+/** The databases that have readable keys with the prefix. Empty until that is known. */
+export const useDatabases = (page: StoreName, prefix: string): readonly number[] => useUsed(page, prefix).value ?? []
 
 /** The numbers that belong to the other store. Empty until that is known. */
 function useOtherNumbers(page: StoreName): readonly number[] {
+  const identity = useIdentity()
   const load = async (signal: AbortSignal): Promise<number[]> => {
-    const commands = NUMBERS.flatMap((number) => [
+    const commands = databasesOf(identity, spaceOf(page)).flatMap((number) => [
       ['SELECT', number],
       ['CLIENT', 'INFO'],
     ])
-    const lines = (await insi.redis(commands, { signal })).filter((reply) => typeof reply === 'string')
+    const lines = (await identity.insi.redis(commands, { signal })).filter((reply) => typeof reply === 'string')
     const others = lines.filter((line) => line.includes(' store=') && !line.includes(` store=${spaceOf(page)}`))
     return others.map((line) => Number(/ db=(\d+)/.exec(line)?.[1]))
   }
   return useLoaded(load, [page]).value ?? []
 }
 
-/** `start` is the first prefix that the API key may read. A number of the other store is only offered if it is in use here. */
-export function DatabaseChoice({ db, page, start }: Place & { readonly start: string }) {
-  const used = useDatabases(page, start)
+/** `hasRows` is about the list next to it. A number of the other store is only offered if it is in use here, or if there is little choice. */
+export function DatabaseChoice({ db, hasRows, page }: Place & { readonly hasRows: boolean }) {
+  const { reload, value: used = [] } = useUsed(page, '')
+  useEffect(reload, [hasRows])
   const others = useOtherNumbers(page)
-  const shown = NUMBERS.filter((one) => !others.includes(one) || used.includes(one) || placeOf(page, one).db === db)
+  const allowed = databasesOf(useIdentity(), spaceOf(page))
+  const isOffered = (one: number): boolean =>
+    !others.includes(one) || used.includes(one) || placeOf(page, one).db === db || allowed.length < DATABASE_COUNT
   return (
-    <select aria-label="Database" value={db} onChange={({ currentTarget }) => open({ page, db: currentTarget.value })}>
-      {shown.map((number) => (
+    <select
+      aria-label="Database"
+      value={db}
+      onFocus={reload}
+      onChange={({ currentTarget }) => open({ page, db: currentTarget.value })}
+    >
+      {allowed.filter(isOffered).map((number) => (
         <option key={number} value={placeOf(page, number).db}>
           DB {number}
           {others.includes(number) ? ', HTTP only' : ''}

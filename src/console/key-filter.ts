@@ -1,6 +1,6 @@
 // What the user can filter and sort keys by. The choices are part of the address.
-import { systemClock } from '../base/clock.ts'
 import type { StoredEntry } from '../client/stored-entry.ts'
+import { clusterNowMs } from './cluster-time.ts'
 import { isJson, looksLikeJson } from './format.ts'
 
 /** The parts of the address that say which keys are listed, and in which order. */
@@ -77,7 +77,7 @@ const endMsOf = ({ expiresAt }: StoredEntry): number => (expiresAt === null ? In
 
 function hasTtl(entry: StoredEntry, ttl: string): boolean {
   if (ttl === 'none' || ttl === 'any') return (entry.expiresAt === null) === (ttl === 'none')
-  return endMsOf(entry) <= systemClock.nowMs() + Number.parseInt(ttl) * HOUR_MS
+  return endMsOf(entry) <= clusterNowMs() + Number.parseInt(ttl) * HOUR_MS
 }
 
 /** A text with `*` is a pattern, as in Redis. Any other text can also be a part of a name, in any case. */

@@ -1,8 +1,9 @@
 // Finds keys: shows them as a tree or searches them, with the selected key next to them, and lets the user choose many at once.
 import type { ComponentChildren } from 'preact'
-import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
+import { useCallback, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { KeyValueStore } from '../client/key-values.ts'
 import { linkTo, open, replace, useView } from './address.ts'
+import { firstPrefixOf, useReach } from './databases.tsx'
 import { UNASKED_PAGES_MAX, countSizes } from './folder-sizes.ts'
 import type { Count, Sizes } from './folder-sizes.ts'
 import { counted, nameText, nounOf, number } from './format.ts'
@@ -10,10 +11,11 @@ import { CHOICES, PREVIEW_BYTES, SEARCHED_FIELDS, queryOf } from './key-filter.t
 import type { Query, Row } from './key-filter.ts'
 import { Columns, KeyRows } from './key-rows.tsx'
 import type { Chosen } from './key-rows.tsx'
-import { PAGE_ROWS, folderOf, listLevel, namesIn, searchKeys } from './key-tree.ts'
+import { PAGE_ROWS, folderOf, levelOf, listLevel, namesIn, searchKeys, within } from './key-tree.ts'
 import type { Level, ListKeys, ListRows } from './key-tree.ts'
-import { Button, Empty, Problem, useInterval, useListener, useLoaded } from './parts.tsx'
+import { Button, Empty, Shown, useInterval, useListener, useLoaded } from './parts.tsx'
 import type { Loaded } from './parts.tsx'
+import { hasPrefix, isEmpty, reachUnder } from './reach.ts'
 
 const SIZES_INTERVAL_MS = 30_000
 const NOT_COUNTED: Count = { sizes: new Map(), isCostly: false }
@@ -46,14 +48,17 @@ const isSearch = (query: Query): boolean => Object.values(query).some((choice) =
 /** Lists or searches keys. All rows are always loaded together, so that none is missing or appears twice. */
 export function useLevel({ list, listRows = namesIn(list), page }: Source, prefix: string): LoadedLevel {
   const query = queryOf(useView())
+  const reach = useReach(page, 'read')
   const rowsMax = useRef(PAGE_ROWS)
   const completed = useRef<AbortSignal>(null)
   const isCostly = useRef(false)
   const inputs = [page, prefix, ...Object.values(query)]
   const loaded = useLoaded(async (signal, show: (level: Level) => void) => {
     const levels = isSearch(query)
-      ? searchKeys(listRows, prefix, query, rowsMax.current, signal)
-      : listLevel(listRows, prefix, rowsMax.current, signal)
+      ? searchKeys(within(reach, listRows), prefix, query, rowsMax.current, signal)
+      : hasPrefix(reach, prefix)
+        ? listLevel(listRows, prefix, rowsMax.current, signal)
+        : [levelOf(reachUnder(reach, prefix))]
     isCostly.current = false
     let level: Level = { rows: [], hasMore: false }
     // A list that is loaded again stays as it is until the new one is complete.
@@ -77,10 +82,11 @@ export function useLevel({ list, listRows = namesIn(list), page }: Source, prefi
 /** What each folder uses. Not counted again after every change, because that reads all values. */
 export function useSizes(store: Pick<KeyValueStore, 'groups'>, page: string, prefix: string): LoadedSizes {
   const pagesMax = useRef(UNASKED_PAGES_MAX)
+  const isReadable = hasPrefix(useReach(page, 'read'), prefix)
   const { reload, value } = useLoaded(
     async (signal, show: (count: Count) => void) => {
       let count = NOT_COUNTED
-      for await (count of countSizes(store.groups(prefix, { signal }), pagesMax.current)) show(count)
+      if (isReadable) for await (count of countSizes(store.groups(prefix, { signal }), pagesMax.current)) show(count)
       return count
     },
     [page, prefix],
@@ -118,7 +124,7 @@ interface BrowserProps {
 export function KeyBrowser(props: BrowserProps) {
   const { actions, children, count, create, empty, labels, level, databaseChoice, prefix, selected, source } = props
   const { sizes } = count
-  const { error, showMore, value } = level
+  const { showMore, value } = level
   const { page } = source
   const { key: _, ...listView } = useView()
   const query = queryOf(listView)
@@ -126,17 +132,24 @@ export function KeyBrowser(props: BrowserProps) {
   useEffect(() => setChosen(new Map()), [page, prefix, ...Object.values(query)])
   const rows = value?.rows ?? []
   const hasAll = rows.every(({ path }) => chosen.has(path))
-  const hasColumns = source.listRows !== undefined
+  const reach = useReach(page, 'read')
+  const mayRead = !isEmpty(reach)
+  const hasColumns = source.listRows !== undefined && mayRead
+  const detail = useRef<HTMLElement>(null)
+  // In the list, the arrow keys must go on working, and the key is one press of Tab away.
+  useLayoutEffect(() => {
+    if (!document.activeElement?.closest('.keys')) detail.current?.focus({ preventScroll: true })
+  }, [selected])
   return (
     <div class={selected === undefined ? 'split' : 'split has-detail'}>
       <section aria-label={labels[0]} class={hasColumns ? 'has-columns' : ''}>
         <div class="bar">
           {databaseChoice}
-          <KeySearch key={page} source={source} prefix={prefix} />
+          {mayRead ? <KeySearch key={page} source={source} prefix={prefix} /> : null}
           {create}
         </div>
         {hasColumns ? <Filters page={page} prefix={prefix} /> : null}
-        <Problem error={error} />
+        <Shown of={level} what={`${nounOf(page)}s`} />
         <div class="bar chosen">
           {rows.length === 0 ? null : (
             <label>
@@ -171,7 +184,9 @@ export function KeyBrowser(props: BrowserProps) {
           </p>
         )}
         {value?.hasMore === true ? <Button label="Show more" class="small secondary" onClick={showMore} /> : null}
-        {value === undefined || rows.length > 0 || value.searchedCount !== undefined ? null : isSearch(query) ? (
+        {value === undefined || rows.length > 0 || value.searchedCount !== undefined ? null : !mayRead ? (
+          <Empty title={`This API key can write ${nounOf(page)}s here, but cannot read or list them.`} />
+        ) : isSearch(query) ? (
           <Empty title={nothingText(query, nounOf(page))}>
             {query.value === '' ? null : (
               <p>
@@ -185,7 +200,7 @@ export function KeyBrowser(props: BrowserProps) {
         )}
       </section>
       {selected === undefined ? null : (
-        <section aria-label={labels[1]} class="detail">
+        <section ref={detail} aria-label={labels[1]} class="detail" tabIndex={-1}>
           <a href={linkTo(listView)} class="close" aria-label="Close">
             ×
           </a>
@@ -254,6 +269,7 @@ function Filters({ page, prefix }: { readonly page: string; readonly prefix: str
 /** Searches while the user types. Enter opens the key with exactly this name. */
 function KeySearch({ prefix, source: { list, page } }: { readonly source: Source; readonly prefix: string }) {
   const query = queryOf(useView())
+  const reach = useReach(page, 'read')
   const input = useRef<HTMLInputElement>(null)
   useListener(window, 'keydown', (event) => {
     const { tagName, isContentEditable } = event.target as HTMLElement
@@ -263,7 +279,7 @@ function KeySearch({ prefix, source: { list, page } }: { readonly source: Source
   })
   const openExact = async (text: string): Promise<void> => {
     for (const key of [text, folderOf(prefix) + text]) {
-      const [found] = await list(key, { limit: 1 })
+      const [found] = hasPrefix(reach, key) ? await list(key, { limit: 1 }) : reachUnder(reach, key).keys
       if (found === key) return open({ page, prefix, ...query, find: text, key })
     }
   }
@@ -286,12 +302,15 @@ function KeySearch({ prefix, source: { list, page } }: { readonly source: Source
 
 /** Where the list is, and the way back. */
 function Folder({ page, prefix }: { readonly page: string; readonly prefix: string }) {
+  const first = firstPrefixOf(useReach(page, 'read'))
   if (prefix === '') return null
   const folder = folderOf(prefix)
   const parent = folderOf(folder === prefix ? folder.slice(0, -1) : prefix)
   return (
     <p class="path">
-      <a href={linkTo({ page, prefix: parent })}>↑ {parent === '' ? `all ${nounOf(page)}s` : nameText(parent)}</a>
+      {prefix === first ? null : (
+        <a href={linkTo({ page, prefix: parent })}>↑ {parent === '' ? `all ${nounOf(page)}s` : nameText(parent)}</a>
+      )}
       <strong>{nameText(prefix)}</strong>
     </p>
   )

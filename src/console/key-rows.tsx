@@ -6,12 +6,11 @@ import { bytesOf } from '../client/bytes.ts'
 import { sizeText } from '../client/monitoring.ts'
 import type { StoredEntry } from '../client/stored-entry.ts'
 import { linkTo, replace, useView } from './address.ts'
+import { clusterNowMs } from './cluster-time.ts'
 import { counted, duration, hexOf, nameText, nounOf } from './format.ts'
 import { TYPES, queryOf, textsOf, typeOf } from './key-filter.ts'
 import type { Row } from './key-filter.ts'
 import { folderOf } from './key-tree.ts'
-
-/** What the keys in each folder use. Empty if that is not known. */
 
 /** The rows as they were when the user chose them, by path. */
 export type Chosen = ReadonlyMap<string, Row>
@@ -77,10 +76,11 @@ export function KeyRows({ chosen, label, onChoose, page, prefix, rows, selected,
   }
   const move = (event: KeyboardEvent): void => {
     if (event.key !== 'ArrowDown' && event.key !== 'ArrowUp') return
-    const item = (event.target as Element).closest('li')
+    const target = event.target as Element
+    const item = target.closest('li')
     const other = event.key === 'ArrowDown' ? item?.nextElementSibling : item?.previousElementSibling
     event.preventDefault()
-    other?.querySelector('a')?.focus()
+    other?.querySelector<HTMLElement>(target.tagName)?.focus()
   }
   return (
     <VirtualList
@@ -88,13 +88,14 @@ export function KeyRows({ chosen, label, onChoose, page, prefix, rows, selected,
       rows={rows}
       selectedAt={selected === undefined ? -1 : rows.findIndex(({ path }) => path === selected)}
       onKeyDown={move}
-      render={({ entry, isFolder, path, sizeBytes }, at) => {
+      render={({ entry, isFolder, path, sizeBytes }, at, tabIndex) => {
         const size = sizes?.get(path)
         const bytes = sizeBytes ?? size?.bytes
         return (
           <li key={path}>
             <input
               type="checkbox"
+              tabIndex={tabIndex}
               aria-label={`Choose ${nameText(path)}`}
               checked={chosen.has(path)}
               onClick={(event) => choose(at, event.shiftKey)}
@@ -103,9 +104,11 @@ export function KeyRows({ chosen, label, onChoose, page, prefix, rows, selected,
               href={linkTo(isFolder ? { page, prefix: path } : { page, prefix, ...query, key: path })}
               class={isFolder ? 'name folder' : 'name'}
               title={nameText(path)}
+              tabIndex={tabIndex}
               aria-current={path === selected ? 'true' : undefined}
             >
-              {nameText(path.slice(folder.length))}
+              {/* A key can have the name of its group. */}
+              {nameText(path.slice(folder.length) || path)}
             </a>
             {entry === undefined ? (
               <>
@@ -134,7 +137,7 @@ function Cells({ entry, wanted }: { readonly entry: StoredEntry; readonly wanted
       </span>
       <span class="size">{sizeText(sizeBytes)}</span>
       <span class="ttl">
-        {expiresAt === null ? 'none' : <b>{duration(Math.max(0, Date.parse(expiresAt) - Date.now()))}</b>}
+        {expiresAt === null ? 'none' : <b>{duration(Math.max(0, Date.parse(expiresAt) - clusterNowMs()))}</b>}
       </span>
       <span class="preview">{members === undefined || text !== '' ? text : <i>{counted(members, 'member')}</i>}</span>
     </>
@@ -150,8 +153,8 @@ const SPARE_ROWS = 10
 interface VirtualListProps<Item> {
   readonly label: string
   readonly rows: readonly Item[]
-  /** Must return a list item with a key. */
-  readonly render: (row: Item, at: number) => ComponentChildren
+  /** Must return a list item with a key. Tab only stops at one row, and the arrow keys lead to the others. */
+  readonly render: (row: Item, at: number, tabIndex: number) => ComponentChildren
   /** The list scrolls to this row when it appears. */
   readonly selectedAt: number
   readonly onKeyDown: (event: KeyboardEvent) => void
@@ -180,10 +183,16 @@ function VirtualList<Item>({ label, onKeyDown, render, rows, selectedAt }: Virtu
   }, [isKnown])
   const from = Math.max(0, Math.min(firstAt, rows.length - count) - SPARE_ROWS)
   const to = Math.min(rows.length, firstAt + count + SPARE_ROWS)
+  const [focusedAt, setFocusedAt] = useState(-1)
+  const noteFocus = ({ target }: FocusEvent): void => {
+    // The first item only fills the space above the rows.
+    setFocusedAt(from + [...(list.current?.children ?? [])].findIndex((item) => item.contains(target as Node)) - 1)
+  }
+  const stopAt = [focusedAt, selectedAt, firstAt].find((at) => at >= from && at < to) ?? from
   return (
-    <ul ref={list} class="keys" aria-label={label} onScroll={measure} onKeyDown={onKeyDown}>
+    <ul ref={list} class="keys" aria-label={label} onScroll={measure} onKeyDown={onKeyDown} onFocusIn={noteFocus}>
       <li aria-hidden="true" style={{ height: `${from * ROW_PX}px` }} />
-      {rows.slice(from, to).map((row, at) => render(row, from + at))}
+      {rows.slice(from, to).map((row, at) => render(row, from + at, from + at === stopAt ? 0 : -1))}
       <li aria-hidden="true" style={{ height: `${(rows.length - to) * ROW_PX}px` }} />
     </ul>
   )

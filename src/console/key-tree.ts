@@ -2,6 +2,8 @@
 // listed quickly even if it has millions of keys below it.
 import { filterOf, sorted, startOf } from './key-filter.ts'
 import type { Query, Row } from './key-filter.ts'
+import { hasPrefix, reachUnder } from './reach.ts'
+import type { Reach } from './reach.ts'
 
 const PAGE_KEYS_MIN = 100
 const PAGE_KEYS_MAX = 10_000
@@ -31,6 +33,29 @@ export function namesIn(list: ListKeys): ListRows {
   return async (prefix, page) => {
     const keys = await list(prefix, page)
     return { rows: keys.map((path) => ({ path, isFolder: false })), hasMore: keys.length >= page.limit }
+  }
+}
+
+/** The level above what an identity may read: a folder for each of its prefixes, and its single keys. */
+export function levelOf({ keys, prefixes }: Reach): Level {
+  const folders = prefixes.map((path) => ({ path, isFolder: true }))
+  return { rows: [...folders, ...keys.map((path) => ({ path, isFolder: false }))], hasMore: false }
+}
+
+/** The server only lists a prefix whose keys are all readable. This lists any prefix, one readable part after another. */
+export function within(reach: Reach, list: ListRows): ListRows {
+  return async (prefix, page) => {
+    if (hasPrefix(reach, prefix)) return list(prefix, page)
+    const { keys, prefixes } = reachUnder(reach, prefix)
+    const from = Math.max(
+      0,
+      prefixes.findIndex((one) => page.after?.startsWith(one)),
+    )
+    for (const [at, one] of prefixes.slice(from).entries()) {
+      const { rows } = await list(one, { ...page, after: at === 0 ? page.after : undefined })
+      if (rows.length > 0) return { rows, hasMore: true }
+    }
+    return levelOf({ keys, prefixes: [] })
   }
 }
 

@@ -4,24 +4,29 @@ import type { KeyValueStore } from '../client/key-values.ts'
 import { sizeText } from '../client/monitoring.ts'
 import { linkTo, useView, open } from './address.ts'
 import { StoreActions } from './bulk.tsx'
-import { DatabaseChoice, placeOf, storeOf, useDatabases } from './databases.tsx'
+import { DatabaseChoice, firstPrefixOf, placeOf, storeOf, useDatabases, usePlace, useReach } from './databases.tsx'
 import type { Place } from './databases.tsx'
-import { nameText, ttlOf } from './format.ts'
+import { AmountField, TTL, amountOf } from './fields.tsx'
+import { nameText } from './format.ts'
 import { KeyDetail } from './key-detail.tsx'
 import { PREVIEW_BYTES, SEARCHED_FIELDS, SHOWN_FIELDS } from './key-filter.ts'
 import { KeyBrowser, useLevel, useSizes } from './key-list.tsx'
 import { folderOf, namesIn } from './key-tree.ts'
 import type { ListKeys, ListRows } from './key-tree.ts'
-import { Empty, useLoaded, useVisibility, LabeledInput, FormButton } from './parts.tsx'
+import { Empty, useInterval, useLoaded, useVisibility, LabeledInput, FormButton } from './parts.tsx'
+import { hasKey, hasPrefix, isEmpty, reachUnder } from './reach.ts'
 import { CommandLine } from './redis/command-line.tsx'
-import { insi, may, unless } from './session.ts'
+import { insi, unless } from './session.ts'
 import type { Identity, StoreName } from './session.ts'
 import { drafts, ValueField, valueOf } from './value-field.tsx'
+import type { Work } from './work.tsx'
 
 /** Changes that arrive faster are shown together. */
 const REFRESH_INTERVAL_MS = 500
 /** A search in values reads all of them again. */
 const SEARCH_REFRESH_INTERVAL_MS = 15_000
+/** For what cannot be watched. */
+const POLL_INTERVAL_MS = 5_000
 const TENANTS_SHOWN = 10
 
 interface PageProps {
@@ -33,14 +38,14 @@ export const CachePage = (props: PageProps) => <DatabasePage page="cache" {...pr
 
 /** Keeps nothing of the previous database. */
 function DatabasePage(props: PageProps & { readonly page: StoreName }) {
-  const { db = '' } = useView()
+  const { db } = usePlace(props.page)
   return <StorePage key={db} db={db} {...props} />
 }
 
 function StorePage({ db, identity, page }: PageProps & Place) {
   const store = useMemo(() => storeOf({ page, db }), [insi, page, db])
-  const readable = identity.keyPrefixes?.[0] ?? ''
-  const { key, prefix = readable, value = '' } = useView()
+  const [readable, writable] = [useReach(page, 'read'), useReach(page, 'write')]
+  const { key, prefix = firstPrefixOf(readable), value = '' } = useView()
   // The server ignores one star at the end of a prefix.
   const list: ListKeys = (start, options) => store.iterate(`${start}*`, options)
   const source = { page, list, listRows: rowsIn(store, list, value === '' ? SHOWN_FIELDS : SEARCHED_FIELDS) }
@@ -55,13 +60,15 @@ function StorePage({ db, identity, page }: PageProps & Place) {
     },
     [level.refresh, key],
   )
-  useChanges(
+  const isKeyWatched = key !== undefined && hasPrefix(readable, key)
+  const hasFailed = useChanges(
     store,
-    key === undefined ? [prefix] : [prefix, key],
+    [...reachUnder(readable, prefix).prefixes, ...(isKeyWatched ? [key] : [])],
     value === '' ? REFRESH_INTERVAL_MS : SEARCH_REFRESH_INTERVAL_MS,
     refresh,
   )
-  const mayWrite = may(identity, 'write')
+  const poll = useCallback(() => refresh(null), [refresh])
+  useInterval(poll, hasFailed || (key !== undefined && !isKeyWatched) ? POLL_INTERVAL_MS : undefined)
   return (
     <KeyBrowser
       source={source}
@@ -72,15 +79,22 @@ function StorePage({ db, identity, page }: PageProps & Place) {
       count={count}
       databaseChoice={
         <>
-          <DatabaseChoice page={page} db={db} start={readable} />
+          <DatabaseChoice page={page} db={db} hasRows={level.value?.rows[0] !== undefined} />
           <CommandLine page={page} db={db} />
         </>
       }
       create={
-        mayWrite ? <NewKey page={page} db={db} prefix={folderOf(prefix)} entity={identity.id} onDone={reload} /> : null
+        isEmpty(writable) ? null : <NewKey page={page} db={db} prefix={prefix} identity={identity} onDone={reload} />
       }
       actions={(chosen, onDone) => (
-        <StoreActions page={page} db={db} list={list} chosen={chosen} mayWrite={mayWrite} onDone={onDone} />
+        <StoreActions
+          page={page}
+          db={db}
+          list={list}
+          chosen={chosen}
+          mayWrite={chosen.every(({ isFolder, path }) => (isFolder ? hasPrefix : hasKey)(writable, path))}
+          onDone={onDone}
+        />
       )}
       empty={<NothingHere page={page} db={db} prefix={prefix} identity={identity} />}
     >
@@ -107,17 +121,19 @@ function rowsIn(store: KeyValueStore, list: ListKeys, previewFields: number): Li
 
 /**
  * Calls `onChange` after keys with one of the prefixes have changed. Passes these keys, or null if some were missed. Uses a single
- * connection, and none while the tab is hidden, because all tabs of a browser share six connections to a node.
+ * connection, and none while the tab is hidden, because all tabs of a browser share six connections to a node. Returns whether it has failed.
  */
 function useChanges(
   store: KeyValueStore,
   prefixes: readonly string[],
   intervalMs: number,
   onChange: (keys: ReadonlySet<string> | null) => void,
-): void {
+): boolean {
   const isVisible = useVisibility()
+  const [hasFailed, setFailed] = useState(false)
   useEffect(() => {
-    if (!isVisible) return undefined
+    setFailed(false)
+    if (!isVisible || prefixes.length === 0) return undefined
     const closing = new AbortController()
     let timer: ReturnType<typeof setTimeout> | undefined
     let keys: Set<string> | null = new Set()
@@ -137,13 +153,14 @@ function useChanges(
         timer ??= setTimeout(report, intervalMs)
       }
     }
-    // Without the watch, everything is still up to date when it is opened, and saving detects changes made by others.
-    follow().catch(() => undefined)
+    const giveUp = (): void => void (closing.signal.aborted || setFailed(true))
+    follow().then(giveUp, giveUp)
     return () => {
       closing.abort()
       clearTimeout(timer)
     }
   }, [store, prefixes.join('\0'), isVisible, intervalMs, onChange])
+  return hasFailed
 }
 
 /** Leads to the databases that have keys, and leads root to the tenants that have data. */
@@ -195,20 +212,25 @@ function NothingHere({ db, identity, page, prefix }: PageProps & Place & { reado
   )
 }
 
-interface NewKeyProps extends Place {
+interface NewKeyProps extends Place, PageProps {
+  /** That of the list. */
   readonly prefix: string
-  readonly entity: string
   readonly onDone: () => void
 }
 
-function NewKey({ db, entity, onDone, page, prefix }: NewKeyProps) {
-  const draft = `${entity} ${page}${db}`
-  const create = async (field: (name: string) => string): Promise<void> => {
-    const key = field('key')
-    const ttlMs = ttlOf(field('ttl'))
-    await storeOf({ page, db }).setnx(key, valueOf(field), { ttlMs: ttlMs ?? undefined })
+function NewKey({ db, identity, onDone, page, prefix }: NewKeyProps) {
+  const draft = `${identity.id} ${page}${db}`
+  const store = storeOf({ page, db })
+  const [readable, writable] = [useReach(page, 'read'), useReach(page, 'write')]
+  const near = reachUnder(writable, folderOf(prefix))
+  const { keys, prefixes } = isEmpty(near) ? writable : near
+  const create = async (field: (name: string) => string, { signal }: Work): Promise<string | undefined> => {
+    const [key, address] = [field('key'), location.hash]
+    await store.setnx(key, valueOf(field), { ttlMs: amountOf(field, TTL) ?? undefined })
     onDone()
-    open({ page, prefix, key })
+    if (!hasKey(readable, key) || location.hash !== address || signal.aborted) return `Created ${nameText(key)}.`
+    open({ page, prefix: folderOf(prefix), key })
+    return undefined
   }
   return (
     <FormButton
@@ -219,20 +241,31 @@ function NewKey({ db, entity, onDone, page, prefix }: NewKeyProps) {
       onInput={(fields) => drafts.set(draft, { fields })}
       onClose={() => drafts.delete(draft)}
     >
-      <Fields draft={draft} prefix={prefix} />
+      <Fields draft={draft} start={prefixes[0] ?? keys[0] ?? ''} />
     </FormButton>
   )
 }
 
 /** A separate component, so that it reads the draft each time the window opens. */
-function Fields({ draft, prefix }: { readonly draft: string; readonly prefix: string }) {
-  const { key = prefix, ttl = '', value = '' } = drafts.get(draft)?.fields ?? {}
+function Fields({ draft, start }: { readonly draft: string; readonly start: string }) {
+  const { key = start, ttl = '', value = '' } = drafts.get(draft)?.fields ?? {}
+  const moveCaret = ({ currentTarget: input }: { readonly currentTarget: HTMLInputElement }): void => {
+    if (input.value === start) input.setSelectionRange(start.length, start.length)
+  }
   return (
     <>
-      <LabeledInput label="Key" name="key" required defaultValue={key} spellcheck={false} autofocus />
+      <LabeledInput
+        label="Key"
+        name="key"
+        required
+        defaultValue={key}
+        spellcheck={false}
+        autofocus
+        onFocus={moveCaret}
+      />
       <span aria-hidden="true">Value</span>
       <ValueField text={value} />
-      <LabeledInput label="Expires in" name="ttl" placeholder="never, or 30m, 12h, 7d" defaultValue={ttl} />
+      <AmountField of={TTL} placeholder="never, or 30m, 12h, 7d" typed={ttl} />
     </>
   )
 }

@@ -9,12 +9,13 @@ import { FetchTransport } from '../client/transport/fetch-transport.ts'
 import { HttpClient } from '../client/transport/http.ts'
 import type { Answer, Exchange } from '../client/transport/transport.ts'
 import { ERRORS } from '../contract/errors.ts'
-import type { GrantSpace, Permission } from '../contract/grant.ts'
-import type { TENANT_KEYS } from '../contract/key-routes.ts'
-import { DATABASE_COUNT } from '../contract/limits.ts'
+import type { Permission } from '../contract/grant.ts'
 import { CONSOLE_API_KEY, CONSOLE_PATH_HEADER, isOpenTo } from '../contract/route.ts'
-import type { OutputOf, Route } from '../contract/route.ts'
+import type { Route } from '../contract/route.ts'
 import { learnClusterTime } from './cluster-time.ts'
+import type { Rights } from './reach.ts'
+
+export { databasesOf, isEmpty, mayList, reachOf } from './reach.ts'
 
 /** Empty unless a proxy serves the console under a path. */
 export const BASE_PATH = location.pathname.replace(/\/+$/, '')
@@ -53,8 +54,6 @@ export function clientsOf(id?: string) {
     impatient: new HttpClient({ ...options, timeoutMs: 5_000, retry: { roundsMax: 1 } }),
   }
 }
-
-export type Rights = OutputOf<typeof TENANT_KEYS.own>
 
 /** An API key or token that has signed in, or root while it has opened a tenant. */
 export interface Identity extends Rights, Readonly<ReturnType<typeof clientsOf>> {
@@ -120,50 +119,6 @@ export function mayCall({ kind, role }: Rights, route: Pick<Route, 'name' | 'rol
 
 export function may({ permissions }: Rights, permission: Permission): boolean {
   return permissions === null || permissions.includes(permission)
-}
-
-/** The keys that an identity may use. */
-export interface Reach {
-  /** None begins with another. `['']` means all keys. */
-  readonly prefixes: readonly string[]
-  /** Single keys outside the prefixes. Only tokens have them. */
-  readonly keys: readonly string[]
-}
-
-/** Null or absent means no restriction. */
-type ShownRule = {
-  readonly [Name in 'permissions' | 'spaces' | 'keyPrefixes' | 'keys']?: readonly string[] | null | undefined
-} & {
-  readonly db?: number | undefined
-}
-
-/** `db` is the number of a database. Without one, all of them count. */
-export function reachOf(rights: Rights, permission: 'read' | 'write', space: GrantSpace, db?: number): Reach {
-  const all: readonly ShownRule[] = rights.allow ?? [rights]
-  const rules = all.filter(
-    (rule) =>
-      rule.permissions?.includes(permission) !== false &&
-      rule.spaces?.includes(space) !== false &&
-      (db === undefined || (rule.db ?? db) === db),
-  )
-  const named = [...new Set(rules.flatMap(({ keyPrefixes }) => keyPrefixes ?? ['']))].toSorted()
-  const prefixes = named.filter((one) => !named.some((other) => other !== one && one.startsWith(other)))
-  const keys = [...new Set(rules.flatMap((rule) => rule.keys ?? []))].toSorted()
-  return { prefixes, keys: keys.filter((key) => !prefixes.some((prefix) => key.startsWith(prefix))) }
-}
-
-export const isEmpty = ({ keys, prefixes }: Reach): boolean => keys.length + prefixes.length === 0
-
-/** The numbers of the databases in which it may read or write anything. */
-export function databasesOf(rights: Rights, space: GrantSpace): number[] {
-  return Array.from({ length: DATABASE_COUNT }, (_, db) => db).filter(
-    (db) => !isEmpty(reachOf(rights, 'read', space, db)) || !isEmpty(reachOf(rights, 'write', space, db)),
-  )
-}
-
-/** Whether it may list any of this kind of data. */
-export function mayList(rights: Rights, space: GrantSpace): boolean {
-  return reachOf(rights, 'read', space).prefixes.length > 0
 }
 
 /** For `catch`: turns the error with this code into undefined. */

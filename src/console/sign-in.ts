@@ -9,8 +9,9 @@ import { giveAddressTo, hasAddressOwner } from './address.ts'
 import { nameText } from './format.ts'
 import { oneAtATime } from './one-at-a-time.ts'
 import { useInterval, useListener } from './parts.tsx'
+import type { Rights } from './reach.ts'
 import { SESSION_DOUBTED, clientsOf, emptyStorages } from './session.ts'
-import type { Identity, Rights } from './session.ts'
+import type { Identity } from './session.ts'
 
 const CHECK_INTERVAL_MS = 5_000
 const SIGN_OUT_TIMEOUT_MS = 6_000

@@ -48,7 +48,9 @@ print(json.load(urllib.request.urlopen(request))["data"])`,
   }
 }
 
-export function publishSnippets(topic: string, data: string): Readonly<Record<string, string>> {
+/** `pattern` is what the page is subscribed to. */
+export function publishSnippets(pattern: string, data: string): Readonly<Record<string, string>> {
+  const topic = pattern.replaceAll(/(?<=^|[.:])[*>](?=\.|$)/g, 'example')
   const url = `${API_URL}/db/api/v1/events`
   return {
     curl: `curl -X POST -H "Authorization: Bearer $INSI_API_KEY" ${url} \\
@@ -56,6 +58,6 @@ export function publishSnippets(topic: string, data: string): Readonly<Record<st
     TypeScript: `import { connect } from 'insi-client'
 
 const insi = connect('${API_URL}', process.env.INSI_API_KEY)
-for await (const { data } of await insi.events.subscribe(${JSON.stringify(topic)})) console.log(data)`,
+for await (const { data } of await insi.events.subscribe(${JSON.stringify(pattern)})) console.log(data)`,
   }
 }

@@ -8,7 +8,7 @@ import { WebSocket } from 'ws'
 import { eventually } from '../support/eventually.ts'
 
 /** Windows virtual key codes. */
-const KEYS: Readonly<Record<string, number>> = { Backspace: 8, Tab: 9, Enter: 13, Escape: 27, End: 35 }
+const KEYS: Readonly<Record<string, number>> = { Backspace: 8, Tab: 9, Enter: 13, Escape: 27, End: 35, ArrowDown: 40 }
 
 interface Message {
   readonly id?: number
@@ -54,13 +54,13 @@ export class Chromium {
   }
 
   /** Starts the program in the environment variable CHROMIUM. */
-  static async start(): Promise<Chromium> {
+  static async start(...flags: readonly string[]): Promise<Chromium> {
     const program = process.env['CHROMIUM']
     if (program === undefined) throw new Error('set CHROMIUM to the path of Chromium')
     const profile = await mkdtemp(path.join(tmpdir(), 'insi-chromium-'))
     const child = spawn(
       program,
-      ['--headless', '--no-sandbox', '--disable-gpu', '--remote-debugging-port=0', `--user-data-dir=${profile}`],
+      ['--headless', '--no-sandbox', '--disable-gpu', '--remote-debugging-port=0', `--user-data-dir=${profile}`, ...flags],
       { stdio: ['ignore', 'ignore', 'pipe'], env: {} },
     )
     let stderr = ''
