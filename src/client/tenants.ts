@@ -48,7 +48,7 @@ export class Entities extends Resource {
     return this.http.ask(TENANT_ROTATE, { ...rotation, tenant }, options)
   }
 
-  /** Deletes a tenant with its aliases and data, or just the alias if `key` is one. API_KEY_NOT_FOUND. */
+  /** Deletes a tenant with its aliases and data, or just the alias if `key` is one. API_KEY_NOT_FOUND, and INVALID_TARGET_KEY for a replaced key. */
   async delete(key: string, options: CallOptions = {}): Promise<void> {
     requireArgument(key !== '', 'apiKey cannot be empty')
     await this.http.ask(KEYS.delete, { key }, options)

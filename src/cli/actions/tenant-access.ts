@@ -42,15 +42,14 @@ export async function rotateTenant(context: CommandContext): Promise<void> {
 export async function deleteTenant(context: CommandContext): Promise<void> {
   const { flags, output } = context
   const key = argument(context, 0)
-  if (flags.yes !== true) await confirmDeletion(context, key)
-  await new Entities(context.http()).delete(key)
+  await new Entities(context.http()).delete(flags.yes === true ? key : await confirmed(context, key))
   if (!output.isTerminal) context.inform('API key deleted successfully', { key: abbreviateKey(key) })
   succeed(context)
 }
 
-/** Asks only for a name or a UUID. Scripts pass a key, and may run on a terminal. */
-async function confirmDeletion(context: CommandContext, tenant: string): Promise<void> {
-  if (GENERATED_KEY.test(tenant)) return
+/** Asks only for a name or a UUID. Scripts pass a key, and may run on a terminal. Returns what to delete. */
+async function confirmed(context: CommandContext, tenant: string): Promise<string> {
+  if (GENERATED_KEY.test(tenant)) return tenant
   const lookUp = () =>
     new Insight(context.http()).entity(tenant).catch((error: unknown) => {
       const code = error instanceof ClientError ? error.code : ''
@@ -58,9 +57,9 @@ async function confirmDeletion(context: CommandContext, tenant: string): Promise
       throw error
     })
   const found = await lookUp()
-  if (found === null) return
+  if (found === null) return tenant
   if (isKeyId(found.token)) throw new CommandFailure(['Error: only root can delete a tenant.'])
-  if (tenant.trim() !== found.name && tenant.toLowerCase() !== found.keyUuid) return
+  if (tenant.trim() !== found.name && ![found.keyUuid, found.scopeUuid].includes(tenant.toLowerCase())) return tenant
   const name = singleLine(found.name)
   const { diskBytes, memoryBytes } = found.usage.usage
   const what = `the tenant ${name} with ${sizeText(diskBytes)} of values and files, ${sizeText(memoryBytes)} of cache, and all its API keys`
@@ -68,4 +67,5 @@ async function confirmDeletion(context: CommandContext, tenant: string): Promise
   await confirm(context, `This deletes ${what}.`)
   if ((await lookUp())?.keyUuid !== found.keyUuid)
     throw new CommandFailure(['Error: the tenant has changed meanwhile. Nothing was deleted.'])
+  return found.token
 }

@@ -205,13 +205,15 @@ export class Authenticator {
     return content
   }
 
-  /** Turns the name or key UUID of a tenant into the ID of its key, and returns any other text as it is. Throws ENTITY_AMBIGUOUS. */
+  /** Turns the name or a UUID of a tenant into the ID of its key, and returns any other text as it is. Throws ENTITY_AMBIGUOUS. */
   tenantKeyOf(text: string): string {
     const { reader } = this.#deps
     if (this.isRootKey(text) || GENERATED_KEY.test(text) || this.#chosen(text)) return text
     const byUuid = KEY_UUID.test(text) ? reader.key(text.toLowerCase()) : undefined
     if (byUuid !== undefined && reader.tenant(byUuid.tenantId)?.keyUuid === byUuid.keyUuid) return keyIdOf(byUuid)
-    const ids = reader.tenantsNamed(text.trim()).map(({ keyUuid }) => keyIdOf({ kind: 'entity', keyUuid }))
+    const byScope = reader.tenantOfScope(text.toLowerCase())
+    const tenants = byScope === undefined ? reader.tenantsNamed(text.trim()) : [byScope]
+    const ids = tenants.map(({ keyUuid }) => keyIdOf({ kind: 'entity', keyUuid }))
     if (ids.length > 1)
       throw insiError(
         'ENTITY_AMBIGUOUS',

@@ -21,6 +21,9 @@ import { createTenant, finalKeyUuid } from './creation.ts'
 
 export type TenantService = ReturnType<typeof createTenants>
 
+const ROTATED_MEANWHILE =
+  'The tenant was not deleted, because its API key was replaced at the same moment. Only the old key has ended. Try again'
+
 /** `defaultLimits` are those of new tenants. */
 export function createTenants(
   { clock, authenticator, proposer, random, reader, replicator, revocations, secret }: ApiKeyParts,
@@ -42,6 +45,15 @@ export function createTenants(
       throw insiError('INVALID_TARGET_KEY', `This is the ID of a chosen key. ${advice}`)
     }
     return { kind: 'entity', keyUuid: found.tenant.keyUuid }
+  }
+
+  /** For a key that has been replaced, the command entity.delete deletes only that key. */
+  function requireCurrent(keyUuid: string): void {
+    const key = reader.key(keyUuid)
+    if (key === undefined || reader.tenant(key.tenantId)?.keyUuid === keyUuid) return
+    const advice =
+      'To delete the tenant, use its name. To end its old keys, run: insic --root tenant rotate TENANT --now'
+    throw insiError('INVALID_TARGET_KEY', `This API key has been replaced, so nothing was deleted. ${advice}`)
   }
 
   return {
@@ -84,7 +96,7 @@ export function createTenants(
     },
 
     /**
-     * Deletes a tenant, or only a key that is not the tenant's own. Resolves once no node accepts the keys anymore. Calling it
+     * Deletes a tenant, or only an alias or a key with permissions. Resolves once no node accepts the keys anymore. Calling it
      * again while the data is still being removed succeeds. Rejects with INVALID_TARGET_KEY or API_KEY_NOT_FOUND.
      */
     async delete(tenant: string, requester: Requester = ROOT_REQUESTER): Promise<void> {
@@ -96,6 +108,7 @@ export function createTenants(
       const isGone = isRepeated(requester, reader) && (parseToken(tenant) ?? parseKeyId(tenant)) === undefined
       const token = isGone ? tenant : authenticator.tenantKeyOf(tenant)
       const { kind, keyUuid } = isGone ? ({ kind: 'entity', keyUuid: '' } as const) : ownKeyFor(token)
+      if (kind === 'entity' && !isRepeated(requester, reader)) requireCurrent(keyUuid)
       const tenantIdOf = (): TenantId =>
         isRepeated(requester, reader) ? requester.tenantId : authenticator.resolve(token).tenant.tenantId
       const deleteKey = (tenantId: TenantId) =>
@@ -108,6 +121,7 @@ export function createTenants(
       // Wait even if the key is already gone, because its deletion may not have reached all nodes yet.
       await revocations.settle()
       if (!result.ok) throw rejectionErrorForTarget(result.code, result.details)
+      if (kind === 'entity' && result.entityId === undefined) throw insiError('INVALID_TARGET_KEY', ROTATED_MEANWHILE)
     },
   }
 }

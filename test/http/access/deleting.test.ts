@@ -147,3 +147,31 @@ test('a manager can delete itself by its name', async () => {
 test('an unknown name is refused', async () => {
   await expect(insi.keys.delete('nosuch')).rejects.toThrow('No API key has this name')
 })
+
+describe('deleting a tenant', () => {
+  const admin = (path: string, body: object) =>
+    node.call('private', `/db/api/v1/admin/${path}`, { token: ROOT_KEY, body })
+
+  test('by a replaced key is refused, and ends no key', async () => {
+    const successor = await insi.keys.rotate(owner)
+    const answer = await admin('api/delete', { key: owner })
+    expect(answer.json()).toMatchObject({ error_type: 'INVALID_TARGET_KEY' })
+    expect(await work({ key: owner }, successor)).toEqual([true, true])
+  })
+
+  test('by its data scope UUID works after a rotation', async () => {
+    const found = (await admin('insight/entity', { root_api_key: owner })).json()
+    const successor = await insi.keys.rotate(owner)
+    const key = (found as { readonly entity: { readonly data_scope_uuid: string } }).entity.data_scope_uuid
+    expect((await admin('api/delete', { key })).status).toBe(200)
+    expect(await work({ key: owner }, successor)).toEqual([false, false])
+  })
+
+  test('does not report success if its key is replaced at the same moment', async () => {
+    const keys = [{ id: owner, key: owner }]
+    const undo = rotateMeanwhile(keys, 1)
+    const answer = await admin('api/delete', { key: owner }).finally(undo)
+    expect(answer.text).toContain('The tenant was not deleted')
+    expect(await work(...keys.slice(1))).toEqual([true])
+  })
+})

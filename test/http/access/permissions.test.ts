@@ -289,15 +289,6 @@ describe('managing keys', () => {
     expect((await call('count', replacement.key)).status).toBe(200)
   })
 
-  test('root can delete a replaced key without deleting the tenant', async () => {
-    const old = await node.createKey()
-    const { key } = (await call('keys/rotate', old, { key: old })).json() as NewKey
-    const answer = await node.call('private', '/db/api/v1/admin/api/delete', { token: ROOT_KEY, body: { key: old } })
-    expect(answer.status).toBe(200)
-    expect((await call('count', old)).status).toBe(401)
-    expect((await call('count', key)).status).toBe(200)
-  })
-
   test('neither root nor an alias can manage keys, and no tenant those of another', async () => {
     const { alias } = (await call('alias/set', owner)).json() as { readonly alias: string }
     for (const token of [ROOT_KEY, alias]) expect(codeOf(await call('keys/list', token))).toBe('PERMISSION_DENIED')
