@@ -12,8 +12,8 @@ export function roleText({ active, demoted, isLeader, role }: ClusterMember): st
   return active === null ? 'voter' : 'follower'
 }
 
-export function stateText({ active, diskRoom, slow, storing }: ClusterMember): string {
-  if (active === null) return 'unknown'
+export function stateText({ active, awaited, diskRoom, slow, storing }: ClusterMember): string {
+  if (active === null || awaited === true) return 'unknown'
   if (!active) return 'down'
   if (diskRoom === 'full') return 'up, disk full'
   if (storing === false) return 'up, not storing'

@@ -45,6 +45,8 @@ export const MEMBER = object({
   /** Why it does not count toward the quorum, as a sentence. Null if it does. */
   problem: nullable(string('its disk is full')),
   diskRoom: nullable(choice('ample', 'short', 'full')),
+  /** Present while a new leader waits for its first response, for at most an election timeout. It is not `active`, but may well be up. */
+  awaited: optional(boolean()),
   /** How much of a snapshot it has been sent. Absent if it is not receiving one. */
   snapshotBytes: optional(count()),
   /** Present while a learner is copying files from other nodes. */
@@ -99,6 +101,15 @@ export const LIMITED_TEXT =
   'Without a quorum, an operator key shows only health and members. The root key shows everything.'
 export const noLeaderText = (nodeId: string): string =>
   `${nodeId} cannot reach a leader, so it accepts no writes. If it is only cut off, the other nodes may still work.`
+/** A leader that was just elected, and does not know yet which voters are up. */
+export const isNewLeader = ({ members }: ClusterStatus): boolean =>
+  members.some(({ awaited, role }) => awaited === true && role === 'voter')
+
+/** How many more voters can fail. */
+export function toleratedText(status: ClusterStatus | null): string {
+  const margin = status === null || isNewLeader(status) ? null : status.quorum.margin
+  return margin === null ? 'unknown' : margin < 0 ? 'no quorum' : String(margin)
+}
 export type ClusterStatus = ValueOf<typeof CLUSTER_STATUS>
 /** The leader's view. */
 export type ClusterView = Omit<ClusterStatus, 'state' | 'data' | 'rollback'>

@@ -29,6 +29,8 @@ export interface ReplicaStatus {
   readonly obstacle: string | null
   /** The node runs with a copy of a running member's disk, and stays out of the cluster. */
   readonly isCopy?: boolean
+  /** The node knows that it is no longer a member. */
+  readonly isRemoved?: boolean
   /** The nodes that have a different instance secret than this one. Only known while there is no leader. */
   readonly otherSecretNodes?: readonly string[] | undefined
   /** Until when this node keeps the previous formats by itself. Null until all nodes are upgraded. */

@@ -64,9 +64,11 @@ export class Progress {
   caughtUpRounds = 0
   /** Tick at which the whole snapshot was delivered. Null while it is being sent and in other states. */
   snapshotDeliveredAtTick: number | null = null
+  readonly #knownSinceTick: number
 
   constructor(id: MemberId, isVoter: boolean, nextIndex: LogIndex, options: RaftOptions, nowTick: number) {
     this.id = id
+    this.#knownSinceTick = nowTick
     this.isVoter = isVoter
     this.nextIndex = nextIndex
     this.durableProgress = new DurableProgress(nowTick)
@@ -157,6 +159,7 @@ export class Progress {
       state: this.state,
       inflightMessages: this.inflight.count,
       active: this.isActive(nowTick, electionTicks),
+      awaited: this.heardAtTick < this.#knownSinceTick && nowTick - this.#knownSinceTick <= electionTicks,
       storing: this.isStoring(nowTick, electionTicks),
     }
   }

@@ -210,6 +210,8 @@ export interface PeerStatus {
   readonly inflightMessages: number
   /** The member has responded within the last election timeout. */
   readonly active: boolean
+  /** The leader has never heard from the member, but has known it for less than an election timeout. */
+  readonly awaited?: boolean
   /** The member is active and stores entries. A member with a hung disk still responds, but does not count toward the quorum. */
   readonly storing: boolean
 }

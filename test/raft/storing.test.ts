@@ -115,3 +115,18 @@ test('a learner that is not storing is not promoted', () => {
   run(node, 1, () => node.log.lastIndex)
   expect(node.raft.proposeMembership({ type: 'promote', id: '3' }).ok).toBe(true)
 })
+
+test('a new leader awaits each member until it responds, for at most an election timeout', () => {
+  const node = new TestNode()
+  node.lead()
+  const awaited = () => ['2', '3'].map((id) => node.raft.status().peers.get(id)?.awaited)
+  const tick = (): void => {
+    node.tick(1)
+    node.sent()
+    node.answer({ from: '2', matchIndex: node.log.lastIndex })
+  }
+  tick()
+  expect(awaited()).toEqual([false, true])
+  for (let count = 0; count < ELECTION_TICKS; count++) tick()
+  expect(awaited()).toEqual([false, false])
+})

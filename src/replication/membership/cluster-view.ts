@@ -49,6 +49,7 @@ export function clusterViewOf(
             snapshotBytes,
           )
         : null,
+      ...(peer?.awaited === true && { awaited: true }),
       ...(snapshotBytes !== undefined && { snapshotBytes }),
       ...(role === 'learner' && facts.isCopying?.(id) === true && { copyingFiles: true }),
       ...(slow?.member === id && { slow: slow.cause }),

@@ -27,6 +27,8 @@ export class MembershipKeeper {
   #nextAddressCheckMs = 0
   #nextRemovedNoticeMs = 0
   #quietUntilMs = 0
+  /** A node that is still joining is not in its own log either. */
+  #wasListed = false
   /** For how many checks each member has had no known address. */
   #unlisted = new Map<MemberId, number>()
   #reportedTo: readonly Member[] = []
@@ -46,12 +48,20 @@ export class MembershipKeeper {
     return nowMs < this.#quietUntilMs
   }
 
+  /** True if this node was told that it is no longer a member, or its log says so, and it has no leader. */
+  get isRemoved(): boolean {
+    const { identity, raft } = this.#parts
+    const isListed = findMember(raft.membership, identity.memberId) !== undefined
+    return raft.leader === null && (this.#quietUntilMs > 0 || (this.#wasListed && !isListed))
+  }
+
   tick(nowMs: number): void {
     const isDue = nowMs >= this.#nextAddressCheckMs
     // A new member may become the leader right away.
     if (isDue || this.#parts.raft.membership.members !== this.#reportedTo) this.#reportVersions()
     if (!isDue) return
     this.#nextAddressCheckMs = nowMs + ADDRESS_CHECK_INTERVAL_MS
+    this.#wasListed ||= findMember(this.#parts.raft.membership, this.#parts.identity.memberId) !== undefined
     this.#correctOwnAddress()
     this.#introduce()
     this.#warnOfUnlisted()

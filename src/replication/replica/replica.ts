@@ -249,6 +249,7 @@ export class Replica {
       repairing: this.#repairing.reason,
       obstacle: this.#copy.problem ?? this.#joining.obstacle,
       isCopy: this.#copy.problem !== null,
+      isRemoved: this.#member?.keeper.isRemoved === true,
       otherSecretNodes: (raft?.leader ?? null) === null ? this.#joining.otherSecretNodes : undefined,
       isBootstrapRefused: this.#joining.isBootstrapRefused,
       isRestoring: this.#joining.isRestoring,

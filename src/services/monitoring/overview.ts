@@ -17,6 +17,14 @@ import type { TenantUse, UsageTotalsService } from './usage-totals.ts'
 /** Less busy tenants are listed by size. */
 const BUSY_PER_SECOND_MIN = 0.5
 
+const REMOVED = {
+  check: 'removed',
+  text: 'the node is no longer a member',
+  since: null,
+  runbook: '',
+  cure: 'Stop it. To join again as a new member, move its data directory aside, and start it.',
+}
+
 interface OverviewDeps extends Parts<'replicator' | 'shares'> {
   readonly creators: { problems(): Promise<NodeProblems['problems']> }
   readonly backup: Config['backup']
@@ -65,17 +73,21 @@ export async function overviewOf({
   }
   const ofKeys = { nodeId: observer.nodeId, problems: keyProblems }
   const hasBackupLocation = knowing !== undefined || backup.archiveLog || (backup.location ?? backup.checkedBy) !== null
+  const found = [
+    ...reports,
+    ...(view === null ? [] : silentNodes(view, observer)),
+    ...slowNodes(view),
+    ...protectionProblems(knowing),
+    ofKeys,
+  ]
   return {
     cluster: view,
     ...(knowing?.protection && { protection: { ...knowing.protection, encrypted } }),
     hasBackupLocation,
-    problems: [
-      ...reports,
-      ...(view === null ? [] : silentNodes(view, observer)),
-      ...slowNodes(view),
-      ...protectionProblems(knowing),
-      ofKeys,
-    ].flatMap(({ nodeId, problems }) => problems.map((problem) => ({ nodeId, ...problem }))),
+    // The members no longer answer a removed node, which says nothing about them.
+    problems: replicator.status().isRemoved
+      ? [{ nodeId: observer.nodeId, ...REMOVED }]
+      : found.flatMap(({ nodeId, problems }) => problems.map((problem) => ({ nodeId, ...problem }))),
     refused: [...new Map(refused.map((one) => [`${one.reason} ${one.entity}`, one])).values()],
     // An archiver that has stored nothing yet reports 1.
     ...(archivedMs > 1 && { archivedUntil: new Date(archivedMs).toISOString() }),

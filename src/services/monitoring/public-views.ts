@@ -22,13 +22,24 @@ export function publicStatusOf(status: ClusterStatus): ClusterStatus {
 }
 
 function publicMemberOf(member: ClusterMember): ClusterMember {
-  const { active, demoted, diskRoom, isLeader, lagEntries, nodeId, role, slow, storing } = member
+  const { active, awaited, demoted, diskRoom, isLeader, lagEntries, nodeId, role, slow, storing } = member
   const hidden = { memberId: nodeId, incarnation: '', raftAddress: '', problem: null }
-  return { ...hidden, active, demoted, diskRoom, isLeader, lagEntries, nodeId, role, storing, ...(slow && { slow }) }
+  const notes = { ...(awaited && { awaited }), ...(slow && { slow }) }
+  return { ...hidden, active, demoted, diskRoom, isLeader, lagEntries, nodeId, role, storing, ...notes }
 }
 
 /** Their texts contain no tenant, key, path or address. */
-const PUBLIC_CHECKS = new Set(['serving', 'disk', 'clock', 'certificate', 'leader', 'caught-up', 'connection', 'speed'])
+const PUBLIC_CHECKS = new Set([
+  'serving',
+  'disk',
+  'clock',
+  'certificate',
+  'leader',
+  'caught-up',
+  'connection',
+  'speed',
+  'removed',
+])
 
 export function publicOverviewOf({ cluster, entities, nodeId, operations, problems, version }: Overview): Overview {
   const { active, deleting, diskBytes, events, memoryBytes, subscribers } = entities

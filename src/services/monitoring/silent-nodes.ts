@@ -5,7 +5,7 @@ import type { NodeProblems } from '../../contract/node-routes.ts'
 
 interface View {
   readonly leader: string | null
-  readonly members: readonly Pick<ClusterMember, 'active' | 'nodeId' | 'problem' | 'raftAddress'>[]
+  readonly members: readonly Pick<ClusterMember, 'active' | 'awaited' | 'nodeId' | 'problem' | 'raftAddress'>[]
 }
 
 /** The node that was asked for the overview. */
@@ -38,7 +38,7 @@ export function silentNodes({ leader, members }: View, observer: Observer): Node
     return { text: `the node ${AWAY} to ${askers.join(' or to ')}${error && ` (${error})`}`, ...SILENT }
   }
   return members
-    .filter(({ active, nodeId }) => !(active ?? observer.responding.includes(nodeId)))
+    .filter(({ active, awaited, nodeId }) => awaited !== true && !(active ?? observer.responding.includes(nodeId)))
     .map((member) => ({ nodeId: member.nodeId, problems: [{ check: 'connection', since: null, ...describe(member) }] }))
 }
 

@@ -17,3 +17,8 @@ test.each([
     { nodeId: 'c', problems: [{ text: `the node does not respond to ${whom}`, runbook }] },
   ])
 })
+
+test('a node is not silent while a new leader waits for its first response', () => {
+  const members = [{ nodeId: 'c', raftAddress: 'c:7000', active: false, awaited: true, problem: null }]
+  expect(silentNodes({ leader: 'a', members }, { nodeId: 'a', responding: [], dialErrorOf: () => '' })).toEqual([])
+})
