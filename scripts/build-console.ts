@@ -11,6 +11,7 @@ import { CONSOLE_LICENSES, noteBundled, writeLicenses } from './bundling/license
 
 const ROOT = path.resolve(import.meta.dirname, '..')
 const CONSOLE = path.join(ROOT, 'src/console')
+const NODE_PARTS = path.join(CONSOLE, 'node-parts.ts')
 /** The server loads the page from the directory that contains its own code, either src or dist. */
 const TARGETS = ['src/http', 'dist/http']
   .map((folder) => path.join(ROOT, folder))
@@ -46,13 +47,17 @@ const styles: Plugin = {
       return { contents: `${before}root.adoptedStyleSheets${after}`, loader: 'js' }
     }),
 }
-/** The runbooks of the problems that the console shows. */
+/** The runbooks of the problems that the console shows, and those that they link to. */
 const runbooks: Plugin = {
   name: 'runbooks',
   setup: ({ onLoad, onResolve }) => {
     onResolve({ filter: /^insi-runbooks$/ }, ({ path: name }) => ({ path: name, namespace: 'runbooks' }))
     onLoad({ filter: /./, namespace: 'runbooks' }, () => {
-      const texts = Object.keys(CURES).map((name) => [name, standaloneRunbook(name)] as const)
+      const texts = new Map(Object.keys(CURES).map((name) => [name, standaloneRunbook(name)]))
+      // The loop also visits the runbooks that it adds.
+      for (const text of texts.values())
+        for (const [, name = ''] of text.matchAll(/\]\((Insi\w+)\.md\)/g))
+          if (!texts.has(name)) texts.set(name, standaloneRunbook(name))
       return { contents: JSON.stringify(Object.fromEntries(texts)), loader: 'json' }
     })
   },
@@ -65,6 +70,8 @@ const build = await context({
   minify: true,
   format: 'iife',
   target: 'es2024',
+  alias: { 'node:buffer': NODE_PARTS, 'node:zlib': NODE_PARTS },
+  inject: [NODE_PARTS],
   plugins: [noteBundled, page, runbooks, styles],
   logLevel: 'warning',
 })

@@ -5,10 +5,10 @@ import type { ClusterMember, ClusterStatus, StepOutcome, StepPlan } from '../con
 import type { ErrorCode } from '../contract/errors.ts'
 import { BINARY_CONTENT_TYPE } from '../contract/route.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
-import { TENANT_RESTORE } from '../contract/tenant-routes.ts'
-import type { RestoredTenant } from '../contract/tenant-routes.ts'
+import { BACKUP_HEAD_BYTES, BACKUP_TENANTS, TENANT_RESTORE } from '../contract/tenant-routes.ts'
+import type { BackupTenants, RestoredTenant } from '../contract/tenant-routes.ts'
 import { ClientError, requireArgument } from './errors.ts'
-import { TIMEOUT_MS_DEFAULT, checked } from './options.ts'
+import { BLOB_TIMEOUT_MS_DEFAULT, TIMEOUT_MS_DEFAULT, checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { blocksOf } from './transport/event-stream.ts'
 import { Resource } from './transport/http.ts'
@@ -75,6 +75,20 @@ export class Cluster extends Resource {
     const limit = { timeoutMs: RESTORE_STALL_MS_MAX, extendsTimeout: others.timeoutMs === undefined }
     const sent = { ...limit, ...others, contentType: BINARY_CONTENT_TYPE, content: backup }
     return this.http.ask(TENANT_RESTORE, { entity, as, into }, sent)
+  }
+
+  /** Lists the tenants in a backup, and which tenants of this cluster they have become. Sends only its beginning. BACKUP_UNUSABLE. */
+  async tenantsInBackup(backup: Pick<StreamBody, 'stream'>, options: CallOptions = {}): Promise<BackupTenants> {
+    const chunks: Uint8Array[] = []
+    let sizeBytes = 0
+    for await (const chunk of backup.stream()) {
+      chunks.push(chunk)
+      sizeBytes += chunk.length
+      if (sizeBytes >= BACKUP_HEAD_BYTES) break
+    }
+    const content = new Blob(chunks as Uint8Array<ArrayBuffer>[]).slice(0, BACKUP_HEAD_BYTES)
+    const sent = { timeoutMs: BLOB_TIMEOUT_MS_DEFAULT, ...checked(options), contentType: BINARY_CONTENT_TYPE, content }
+    return this.http.ask(BACKUP_TENANTS, {}, sent)
   }
 
   /**

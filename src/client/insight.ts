@@ -32,7 +32,7 @@ export class Insight extends Resource {
 
   /** Reads the audit log. `action` can also be a kind of action, such as `key`. */
   async audit(filter: InputOf<typeof AUDIT> = {}, options: ReadOptions = {}): Promise<AuditPage> {
-    requireKnown(filter, ['entity', 'action', 'maxAgeMs', 'after', 'limit'])
+    requireKnown(filter, ['entity', 'search', 'action', 'maxAgeMs', 'after', 'limit'])
     return this.http.ask(AUDIT, filter, options)
   }
 

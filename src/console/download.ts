@@ -1,7 +1,5 @@
 // Saves files on the user's computer. What takes time is only saved once all of it has arrived.
-import { ClientError } from '../client/errors.ts'
 import { sizeText } from '../client/monitoring.ts'
-import { FRAME_HEAD_SIZE_BYTES, FRAME_TYPES } from '../contract/frame-types.ts'
 import type { Work } from './work.tsx'
 
 /** Browsers can move a blob to the disk, so no more than this stays in the page's memory. */
@@ -17,7 +15,7 @@ export function saveFile(name: string, ...content: readonly BlobPart[]): void {
 
 /**
  * Receives and saves a file, and returns a sentence about it. A proxy can end a cut response like a whole one, so `chunks` must throw if
- * something is missing. Exports and files do that by themselves, and backups with `wholeBackup`.
+ * something is missing.
  */
 export async function download(
   { report, signal }: Work,
@@ -45,24 +43,4 @@ export async function download(
   }
   saveFile(name, ...parts, new Blob(pending))
   return `Saved ${name} (${sizeText(sizeBytes)}).`
-}
-
-/** Passes a backup on, and throws unless it ends with its trailer. A restore verifies the checksums. */
-export async function* wholeBackup(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const head = new DataView(new ArrayBuffer(FRAME_HEAD_SIZE_BYTES))
-  let headBytes = 0
-  /** Where the payload of the current frame ends, counted from the start of the next chunk. */
-  let at = 0
-  for await (const chunk of chunks) {
-    while (at < chunk.length) {
-      head.setUint8(headBytes++, chunk[at++] ?? 0)
-      if (headBytes < FRAME_HEAD_SIZE_BYTES) continue
-      headBytes = 0
-      at += head.getUint32(1)
-    }
-    at -= chunk.length
-    yield chunk
-  }
-  if (at > 0 || headBytes > 0 || head.getUint8(0) !== FRAME_TYPES.trailer)
-    throw new ClientError('CONNECTION_LOST', 'The backup ended before it was complete')
 }

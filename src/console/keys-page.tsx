@@ -1,13 +1,16 @@
 // Lists, creates and deletes a tenant's API keys.
-import { useState } from 'preact/hooks'
 import { quotedIfNeeded, requirePlainPrefixes, scopeOf } from '../client/keys.ts'
 import type { KeyInfo, RuleInfo } from '../client/keys.ts'
 import { sizeText } from '../client/monitoring.ts'
 import { PERMISSIONS, SPACES, permissionWithoutScope } from '../contract/grant.ts'
 import { KEY_USE_RESOLUTION_MS } from '../contract/limits.ts'
-import { nameText, typedDurationMs, time } from './format.ts'
-import { CopyButton, LabeledInput, FormButton, Problem, Table, useLoaded } from './parts.tsx'
-import { insi } from './session.ts'
+import { AmountField, TTL, amountOf } from './fields.tsx'
+import type { Fields } from './fields.tsx'
+import { nameText, time } from './format.ts'
+import { KeyText, WhileValid } from './new-key.tsx'
+import { LabeledInput, FormButton, Shown, Table, useLoaded } from './parts.tsx'
+import { useIdentity } from './session.ts'
+import type { Work } from './work.tsx'
 
 const MEANINGS = {
   read: 'get, list and watch keys',
@@ -16,16 +19,19 @@ const MEANINGS = {
   subscribe: 'receive events',
   manage: 'manage API keys',
 } as const
+export const KEYS_REFRESH_MS = 10_000
+const PREFIXES_LABEL = 'Only keys that start with'
+const TOPICS_LABEL = 'Only these topics'
 const SPACE_NAMES = { value: 'values', cache: 'the cache', blob: 'files' } as const
 
 export function ApiKeysPage() {
-  const { error, reload, value: keys = [] } = useLoaded((signal) => insi.keys.list({ signal }), [])
-  const [created, setCreated] = useState<string | null>(null)
+  const { insi } = useIdentity()
+  const loaded = useLoaded((signal) => insi.keys.list({ signal }), [], { refreshMs: KEYS_REFRESH_MS })
+  const { reload, value: keys = [] } = loaded
   const byName = Map.groupBy(keys, ({ kind, name }) => `${kind} ${name}`)
   const needsId = ({ kind, name }: KeyInfo): boolean => kind === 'alias' || byName.get(`${kind} ${name}`)?.length !== 1
   const remove = async ({ id }: KeyInfo): Promise<void> => {
     await insi.keys.delete(id)
-    if (created?.startsWith(id) === true) setCreated(null)
     reload()
   }
   return (
@@ -35,63 +41,55 @@ export function ApiKeysPage() {
           Give each app its own API key with only the permissions it needs. Its use appears here within a minute. Never
           put an API key in a web page. Give the page a token instead.
         </p>
-        <NewApiKey
-          onDone={(key) => {
-            setCreated(key)
-            reload()
-          }}
-        />
+        <NewApiKey onChange={reload} />
       </div>
-      <Problem error={error} />
-      {created === null ? null : (
-        <p role="status" class="notice">
-          Copy the new API key now, because it is only shown once: <code>{created}</code> <CopyButton text={created} />
-        </p>
+      <Shown of={loaded} what="API keys" />
+      {loaded.value !== undefined && (
+        <Table label="API keys" columns={['Name', 'Permissions', 'Last used', 'Expires']} hasActions hasCards>
+          {keys.map((key) => (
+            <tr key={key.id}>
+              <td title={key.id}>
+                {key.kind === 'entity' ? (
+                  <em>{key.name.startsWith('chosen') ? 'the chosen API key' : 'the tenant’s first API key'}</em>
+                ) : (
+                  nameText(key.name) || <em>an alias</em>
+                )}
+                {needsId(key) && <small class="note dim">Key ID {key.id}</small>}
+              </td>
+              <td>
+                {(key.allow ?? [key]).map((rule) => (
+                  <div>
+                    {rule.permissions?.join(', ') ?? 'everything'}
+                    {restrictionsOf({ ...rule, permissions: rule.permissions ?? [] }).map((text) => (
+                      <small key={text} class="note dim">
+                        {nameText(text)}
+                      </small>
+                    ))}
+                  </div>
+                ))}
+              </td>
+              <td data-title="Last used">{key.lastUsedAt === null ? 'never' : periodText(key.lastUsedAt)}</td>
+              <td data-title="Expires">{key.expiresAt === null ? 'never' : time(key.expiresAt)}</td>
+              <td>
+                {key.kind === 'entity' ? null : (
+                  <FormButton
+                    label="Delete"
+                    class="small secondary outline"
+                    title={`Delete the API key “${key.name || key.id}”?`}
+                    isDangerous
+                    action={() => remove(key)}
+                  >
+                    <p>
+                      Everything that uses it stops working immediately. So do the API keys that it has replaced. This
+                      cannot be undone.
+                    </p>
+                  </FormButton>
+                )}
+              </td>
+            </tr>
+          ))}
+        </Table>
       )}
-      <Table label="API keys" columns={['Name', 'Permissions', 'Last used', 'Expires']} hasActions hasCards>
-        {keys.map((key) => (
-          <tr key={key.id}>
-            <td title={key.id}>
-              {key.kind === 'entity' ? (
-                <em>{key.name.startsWith('chosen') ? 'the chosen API key' : 'the tenant’s first API key'}</em>
-              ) : (
-                nameText(key.name) || <em>an alias</em>
-              )}
-              {needsId(key) && <small class="note dim">Key ID {key.id}</small>}
-            </td>
-            <td>
-              {(key.allow ?? [key]).map((rule) => (
-                <div>
-                  {rule.permissions?.join(', ') ?? 'everything'}
-                  {restrictionsOf({ ...rule, permissions: rule.permissions ?? [] }).map((text) => (
-                    <small key={text} class="note dim">
-                      {nameText(text)}
-                    </small>
-                  ))}
-                </div>
-              ))}
-            </td>
-            <td data-title="Last used">{key.lastUsedAt === null ? 'never' : periodText(key.lastUsedAt)}</td>
-            <td data-title="Expires">{key.expiresAt === null ? 'never' : time(key.expiresAt)}</td>
-            <td>
-              {key.kind === 'entity' ? null : (
-                <FormButton
-                  label="Delete"
-                  class="small secondary outline"
-                  title={`Delete the API key “${key.name || key.id}”?`}
-                  isDangerous
-                  action={() => remove(key)}
-                >
-                  <p>
-                    Everything that uses it stops working immediately. So do the API keys that it has replaced. This
-                    cannot be undone.
-                  </p>
-                </FormButton>
-              )}
-            </td>
-          </tr>
-        ))}
-      </Table>
     </>
   )
 }
@@ -100,12 +98,6 @@ export function ApiKeysPage() {
 export function periodText(start: string): string {
   const format = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' })
   return format.formatRange(Date.parse(start), Date.parse(start) + KEY_USE_RESOLUTION_MS)
-}
-
-export function typedTtlMs(text: string): number | null {
-  const ttlMs = typedDurationMs(text)
-  if (ttlMs === undefined) throw new Error('Enter the time as a number and a unit, such as 12h or 30d.')
-  return ttlMs
 }
 
 function restrictionsOf(rule: RuleInfo): string[] {
@@ -130,15 +122,20 @@ function spacesOf({ spaces }: RuleInfo): string[] {
   return spaces.length === 0 ? ['events'] : SPACES.filter((one) => spaces.includes(one)).map((one) => SPACE_NAMES[one])
 }
 
-function NewApiKey({ onDone }: { readonly onDone: (key: string) => void }) {
-  const listOf = (text: string): string[] | undefined => {
-    const parts = text.split(/\r?\n/).filter((part) => part !== '')
-    return parts.length === 0 ? undefined : parts
-  }
-  const create = async (field: (name: string) => string): Promise<void> => {
-    const ttlMs = typedTtlMs(field('ttl'))
+/** Each line exactly as it was typed. Undefined means no restriction, so only an empty field gives that. */
+function linesOf(text: string, label: string): string[] | undefined {
+  if (text === '') return undefined
+  const lines = text.split(/\r?\n/).filter((line) => line !== '')
+  if (lines.length === 0) throw new Error(`“${label}” has only empty lines. Enter something, or clear the field.`)
+  return lines
+}
+
+function NewApiKey({ onChange }: { readonly onChange: () => void }) {
+  const create = async (field: Fields, { insi }: Work) => {
+    const ttlMs = amountOf(field, TTL)
     const permissions = PERMISSIONS.filter((one) => field(one) !== '')
-    const [keyPrefixes, topics] = [listOf(field('prefixes')), listOf(field('topics'))]
+    if (permissions.length === 0) throw new Error('Choose what it may do.')
+    const [keyPrefixes, topics] = [linesOf(field('prefixes'), PREFIXES_LABEL), linesOf(field('topics'), TOPICS_LABEL)]
     requirePlainPrefixes(keyPrefixes)
     const rule = { permissions, keyPrefixes: keyPrefixes ?? null, topics: topics ?? null }
     const unscoped = (keyPrefixes ?? topics) && permissionWithoutScope(rule, topics ? 'keyPrefixes' : 'topics')
@@ -152,7 +149,14 @@ function NewApiKey({ onDone }: { readonly onDone: (key: string) => void }) {
       ...(topics === undefined ? {} : { topics }),
       ...(ttlMs === null ? {} : { ttlMs }),
     }
-    onDone((await insi.keys.create(field('name'), { permissions, spaces, ...options })).key)
+    const { id, key } = await insi.keys.create(field('name'), { permissions, spaces, ...options })
+    onChange()
+    return (
+      <WhileValid exists={async (signal) => (await insi.keys.list({ signal })).some((one) => one.id === id)}>
+        Copy the new API key now, because it is only shown once. It is for {nameText(field('name'))}:{' '}
+        <KeyText apiKey={key} />
+      </WhileValid>
+    )
   }
   return (
     <FormButton label="New API key" submit="Create" action={create}>
@@ -174,14 +178,14 @@ function NewApiKey({ onDone }: { readonly onDone: (key: string) => void }) {
         ))}
       </fieldset>
       <label>
-        Only keys that start with
+        {PREFIXES_LABEL}
         <textarea name="prefixes" rows={2} placeholder="One prefix per line" spellcheck={false} />
       </label>
       <label>
-        Only these topics
+        {TOPICS_LABEL}
         <textarea name="topics" rows={2} placeholder="One topic per line, or > for all" spellcheck={false} />
       </label>
-      <LabeledInput label="Expires in" name="ttl" placeholder="never" />
+      <AmountField of={TTL} placeholder="never" />
     </FormButton>
   )
 }

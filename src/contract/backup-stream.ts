@@ -11,8 +11,7 @@
 import { ByteReader, ByteWriter, MalformedBytes } from '../base/byte-codec.ts'
 import { mix } from '../base/hash-mix.ts'
 import { insiError } from './errors.ts'
-import { FRAME_TYPES } from './frame-types.ts'
-import { FrameReader, encodeFrame, snapshotCorrupt } from './frames.ts'
+import { FRAME_TYPES, FrameReader, encodeFrame, snapshotCorrupt } from './frames.ts'
 import type { Frame } from './frames.ts'
 
 /** A restore or a recovery skips at least so many indexes, so a cluster with a lower one has been through neither. */
@@ -26,6 +25,9 @@ export const INDEXES_PER_MS = 64
  */
 export const firstIndexAfter = (usedThrough: number, nowMs: number): number =>
   Math.max(usedThrough + SKIPPED_INDEXES_MIN, nowMs * INDEXES_PER_MS)
+
+/** An encrypted backup begins with this. */
+export const AGE_MAGIC = 'age-encryption.org/v1\n'
 
 const MAGIC = Buffer.from('INSIBKUP', 'latin1')
 const BACKUP_VERSION = 1

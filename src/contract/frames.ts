@@ -6,10 +6,13 @@
 // state/snapshots/snapshot-format.ts (all others).
 import { crc32 } from 'node:zlib'
 import { InsiError } from '../base/errors.ts'
-import { FRAME_HEAD_SIZE_BYTES } from './frame-types.ts'
 
+const FRAME_HEAD_SIZE_BYTES = 9
 /** A frame holds about one chunk, but always at least one whole record. */
 const FRAME_PAYLOAD_SIZE_BYTES_MAX = 256 * 1024 * 1024
+
+/** Frame types. */
+export const FRAME_TYPES = { header: 1, records: 2, trailer: 3, manifest: 4, content: 5, piece: 6, logPage: 7 } as const
 
 /** A frame with a valid checksum. `bytes` is the whole frame and shares its memory with `payload`. */
 export interface Frame {

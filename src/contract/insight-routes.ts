@@ -155,6 +155,7 @@ export const AUDIT = route('read', VIEWER, {
   path: '/admin/audit',
   fields: [
     optionalField('entity', 'name', 'Only changes to the tenant with this name.'),
+    optionalField('search', 'name', 'Only changes to tenants whose names contain this text, in upper or lower case.'),
     optionalField('action', 'name', 'Only this action, such as `key.delete`, or this kind of action, such as `key`.'),
     optionalField('max_age_ms', 'ttl', 'Only changes made within this many milliseconds.'),
     optionalField('after', 'revision', 'The `next` of the previous page.'),

@@ -11,7 +11,16 @@ import { NODE_ROUTES } from './node-routes.ts'
 import { REDIS, REDIS_LIVE } from './redis-routes.ts'
 import { OWN_LIMITS } from './report-route.ts'
 import type { Route } from './route.ts'
-import { ALIASES, KEYS, LIMIT_ROUTES, PING, SETTING_ROUTES, TENANT_ENSURE, TENANT_RESTORE } from './tenant-routes.ts'
+import {
+  ALIASES,
+  BACKUP_TENANTS,
+  KEYS,
+  LIMIT_ROUTES,
+  PING,
+  SETTING_ROUTES,
+  TENANT_ENSURE,
+  TENANT_RESTORE,
+} from './tenant-routes.ts'
 import { TRANSACTIONS } from './transaction-routes.ts'
 
 const TENANT_AND_KEY_ROUTES: readonly Route[] = [
@@ -22,6 +31,7 @@ const TENANT_AND_KEY_ROUTES: readonly Route[] = [
   ...Object.values(KEYS),
   TENANT_ENSURE,
   TENANT_RESTORE,
+  BACKUP_TENANTS,
   TENANT_ROTATE,
   KEY_SECRET_RENEW,
   ...Object.values(OPERATOR_KEYS),

@@ -1,6 +1,7 @@
 // The routes for tenants: their keys and aliases, usage and limits. Included in the table in routes.ts.
 import { TENANT_ACCOUNTS_MAX } from './limits.ts'
 import { optionalField, requiredField, route } from './route.ts'
+import type { OutputOf } from './route.ts'
 import {
   absentOrNull,
   always,
@@ -73,7 +74,8 @@ export function limitWarnings(
   })
 }
 
-export const TENANT_REFERENCE = 'The name of the tenant, its key UUID, its API key, or the ID of that key.'
+export const TENANT_REFERENCE =
+  'The name of the tenant, its key UUID, its data scope UUID, its API key, or the ID of that key.'
 const TOKEN = string('insi_…')
 const DONE = always('status', 'ok')
 
@@ -220,7 +222,13 @@ export const KEYS = {
     name: 'admin.api.delete',
     path: '/admin/api/delete',
     audited: true,
-    fields: [requiredField('key', 'token', `${TENANT_REFERENCE} With an alias, only that alias is deleted.`)],
+    fields: [
+      requiredField(
+        'key',
+        'token',
+        `${TENANT_REFERENCE} With an alias or an API key with permissions, only that key is deleted. A key that the tenant's own has replaced is refused.`,
+      ),
+    ],
     output: always('success', 'true'),
     errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND', 'ENTITY_AMBIGUOUS'],
     meaning: 'Deletes a tenant. Its API keys stop working at once, and its data is removed.',
@@ -368,3 +376,28 @@ export const TENANT_RESTORE = route('write', ROOT, {
   meaning:
     'Restores a single tenant from a backup of the cluster, which is sent as the body. `key` is the API key if a new tenant was created, and null otherwise. See RESTORE.md.',
 })
+
+/** The tenants are within this many bytes at the beginning of a backup. */
+export const BACKUP_HEAD_BYTES = 16 * 1024 * 1024
+
+export const BACKUP_TENANTS = route('node', ROOT, {
+  name: 'admin.entity.inBackup',
+  countedAs: 'admin.entity.restore',
+  path: '/admin/entity/in-backup',
+  methods: ['POST', 'PUT'],
+  upload: true,
+  output: object({
+    backupCreatedAt: time,
+    tenants: listOf(
+      object({
+        name: string('myapp'),
+        keyUuid: string('<uuid>'),
+        keyId: string('insi_AY7qX3…'),
+        liveScopeUuid: nullable(string('<uuid>')),
+      }),
+    ),
+  }),
+  errors: ['BACKUP_UNUSABLE', 'NO_LEADER'],
+  meaning: `Lists the tenants in a backup, which is sent as the body. Its first ${BACKUP_HEAD_BYTES / 2 ** 20} MiB are enough, and the rest is not checked. \`live_scope_uuid\` is the \`data_scope_uuid\` that the tenant has in this cluster, or null if it is not here.`,
+})
+export type BackupTenants = OutputOf<typeof BACKUP_TENANTS>

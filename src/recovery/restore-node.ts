@@ -13,7 +13,7 @@ import type { Config } from '../config/config.ts'
 import { decodeContentHead, firstIndexAfter } from '../contract/backup-stream.ts'
 import type { BackupManifest, ContentHead } from '../contract/backup-stream.ts'
 import type { TenantReport } from '../contract/cluster-view.ts'
-import { FRAME_TYPES } from '../contract/frame-types.ts'
+import { FRAME_TYPES } from '../contract/frames.ts'
 import type { LogIndex, SnapshotMeta, Term } from '../raft/types.ts'
 import { COPY_NOTE_PATH } from '../replication/identity/copy-note.ts'
 import {

@@ -164,58 +164,6 @@ test('an edit never overwrites a newer value', async () => {
   await signOut(page)
 })
 
-/** Chooses the file in the open dialog. */
-async function choose(page: Page, file: Buffer): Promise<void> {
-  await eventually('there is a place for a file', async () =>
-    (await page.run("return document.querySelector('input[type=file]') !== null")) === true ? true : undefined,
-  )
-  await page.run(`
-    const bytes = Uint8Array.from(atob('${file.toString('base64')}'), (one) => one.charCodeAt(0))
-    const chosen = new DataTransfer()
-    chosen.items.add(new File([bytes], 'backup.insi'))
-    const input = document.querySelector('dialog input[type=file]')
-    input.files = chosen.files
-    input.dispatchEvent(new Event('change', { bubbles: true }))`)
-}
-
-test('root restores a tenant from a backup file, next to the live one and in its place', async () => {
-  await insi.values.set('restored', 'old')
-  const url = `${urlOf('node0', 'privatePort')}/db/api/v1/cluster/backup`
-  const answer = await fetch(url, { headers: { Authorization: cluster.rootKey } })
-  const backup = Buffer.from(await answer.arrayBuffer())
-  await insi.values.set('restored', 'new')
-  // The earlier address of the page.
-  const page = await signedIn(cluster.rootKey, 'node0', '#page=tenants')
-  await press(page, 'Restore')
-  await choose(page, backup)
-  await page.run(AXE)
-  expect(await page.run('return (await axe.run()).violations.map(({ help }) => help)')).toEqual([])
-  await page.run("document.querySelector('dialog form').requestSubmit()")
-  await shows(page, 'shop-restored is restored')
-  const restoredKey = String(await page.run("return document.querySelector('dialog code').textContent"))
-  expect(await insi.withKey(restoredKey).values.get('restored')).toBe('old')
-  expect(await insi.values.get('restored')).toBe('new')
-
-  await page.run("document.querySelector('dialog .close').click()")
-  await eventually('the dialog is closed', async () =>
-    (await page.run("return document.querySelector('dialog') === null")) === true ? true : undefined,
-  )
-  await press(page, 'Restore')
-  await choose(page, backup)
-  await page.run("document.querySelector('dialog form').requestSubmit()")
-  await shows(page, 'Nothing was restored')
-  await insi.withKey(cluster.rootKey).entities.delete(restoredKey)
-  await page.run("document.querySelectorAll('dialog [type=radio]')[1].click()")
-  await shows(page, 'To confirm')
-  await page.run(`
-    document.querySelector('dialog [name=name]').value = 'shop'
-    document.querySelector('dialog form').requestSubmit()`)
-  await shows(page, 'shop is restored')
-  expect(await insi.values.get('restored')).toBe('old')
-  await page.run("document.querySelector('dialog .close').click()")
-  await signOut(page)
-})
-
 test('a draft survives the deletion of its key, and can create it again', async () => {
   await insi.values.set('draft', 'one')
   const page = await signedIn(key, 'node0', '#page=values&key=draft')
@@ -334,9 +282,9 @@ test('root sees who created a key, and can filter by tenant', async () => {
   const page = await signedIn(cluster.rootKey, 'node0', '#page=audit')
   await shows(page, 'tenant: create')
   await page.run(`
-    const field = document.querySelector('input[aria-label="Tenant"]')
+    const field = document.querySelector('input[aria-label="Find tenants"]')
     field.value = 'nobody'
-    field.dispatchEvent(new Event('change', { bubbles: true }))`)
+    field.dispatchEvent(new Event('input', { bubbles: true }))`)
   await shows(page, 'There are no changes to nobody.')
   await signOut(page)
 })

@@ -127,7 +127,7 @@ test('so do the cluster routes', async () => {
 test('no route is missing', () => {
   const names = ROUTES.filter(({ output }) => output !== undefined).map(({ name }) => name)
   // Their bodies are files. See resumable-uploads.test.ts and tenant-restore.test.ts.
-  const elsewhere = ['admin.overview', 'blob.append', 'admin.entity.restore']
+  const elsewhere = ['admin.overview', 'blob.append', 'admin.entity.restore', 'admin.entity.inBackup']
   expect(names.filter((name) => !tried.has(name) && !elsewhere.includes(name))).toEqual([])
 })
 

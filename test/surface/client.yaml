@@ -263,6 +263,7 @@ insi-client:
       - VALUE_TOO_LARGE
       - WATCH_TOO_OLD
       - WRONG_TYPE
+      - IDENTITY_CHANGED
     argument 2: string
     argument 3: as ErrorFacts
     argument 4: unknown
@@ -404,6 +405,7 @@ insi-client:
     - VALUE_TOO_LARGE
     - WATCH_TOO_OLD
     - WRONG_TYPE
+    - IDENTITY_CHANGED
   ApiKey:
     string: string
     function:
@@ -806,6 +808,42 @@ insi-client:
     gap?:
       missedAfter: number
       missedThrough: number
+  Refusal:
+    reason:
+      - capacity
+      - disk
+      - events
+      - flush
+      - memory
+      - permission
+      - protocol
+      - rate
+      - size
+      - subscribers
+      - time
+    cause: string
+    limit: string | null
+    count: number
+    lastAt: string
+    lastRequest: string
+    hint: string
+  TenantReport:
+    rates:
+      dataRequestsPerSecond: number
+      eventRequestsPerSecond: number
+      key:
+        'null': 'null'
+        requestsPerSecond, limit:
+          requestsPerSecond: number
+          limit: number
+    refusals:
+      ReadonlyArray of: as Refusal
+    since: string
+    partialNodes:
+      ReadonlyArray of:
+        node: string
+        since: string
+    silentNodes: readonly string[]
   Limits:
     diskBytes: number | null
     memoryBytes: number | null
@@ -2181,6 +2219,7 @@ insi-client:
           role?:
             - admin
             - viewer
+          identityId?: string
           allow?:
             ReadonlyArray of:
               permissions:
@@ -2222,6 +2261,18 @@ insi-client:
       argument 1: as ReadOptions
       returns:
         Promise of: as UsageAndLimits
+    report:
+      required arguments: '0'
+      argument 1: as ReadOptions
+      returns:
+        Promise of:
+          usage:
+            diskBytes: number
+            memoryBytes: number
+            events: number
+            subscribers: number
+          limits: as Limits
+          report: as TenantReport
     of:
       required arguments: '1'
       argument 1: string

@@ -1931,6 +1931,8 @@ routes:
     API key: any
     permissions: manage
     required fields: nothing
+    fields:
+      report: boolean
     status: '200'
     response:
       usage:
@@ -1945,6 +1947,42 @@ routes:
         subscribers?: integer
         rate_per_second_data_limit?: integer
         rate_per_second_event_limit?: integer
+      report?:
+        rates:
+          data_requests_per_second: number
+          event_requests_per_second: number
+          key:
+            null or:
+              requests_per_second: number
+              limit: integer
+        refusals:
+          array of:
+            reason:
+              - disk
+              - memory
+              - events
+              - subscribers
+              - size
+              - time
+              - flush
+              - permission
+              - rate
+              - protocol
+              - capacity
+            cause: string
+            limit: string or null
+            count: integer
+            last_at: string
+            last_request: string
+            hint: string
+        since: string
+        partial_nodes:
+          array of:
+            node: string
+            since: string
+        silent_nodes: array of string
+    errors:
+      - PERMISSION_DENIED
   settings.get:
     path: /db/api/v1/settings
     methods:
@@ -2159,6 +2197,27 @@ routes:
       - RESTORE_FAILED
       - DISK_FULL
       - ENTITY_EXISTS
+  admin.entity.inBackup:
+    path: /db/api/v1/admin/entity/in-backup
+    methods:
+      - POST
+      - PUT
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: nothing
+    status: '200'
+    response:
+      backup_created_at: string
+      tenants:
+        array of:
+          name: string
+          key_uuid: string
+          key_id: string
+          live_scope_uuid: string or null
+    errors:
+      - BACKUP_UNUSABLE
+      - NO_LEADER
   admin.api.rotate:
     path: /db/api/v1/admin/api/rotate
     methods:
@@ -2517,6 +2576,7 @@ routes:
     required fields: nothing
     fields:
       entity: string
+      search: string
       action: string
       max_age_ms: integer
       after: integer
@@ -2666,6 +2726,7 @@ routes:
       role?:
         - viewer
         - admin
+      identity_id?: string
       permissions: array of string or null
       spaces: array of string or null
       key_prefixes: array of string or null
@@ -2780,6 +2841,7 @@ routes:
               - ample
               - short
               - full
+          awaited?: boolean
           snapshot_bytes?: integer
           copying_files?: boolean
           slow?:
@@ -2835,6 +2897,7 @@ routes:
               - ample
               - short
               - full
+          awaited?: boolean
           snapshot_bytes?: integer
           copying_files?: boolean
           slow?:
@@ -3379,6 +3442,7 @@ routes:
                   - ample
                   - short
                   - full
+              awaited?: boolean
               snapshot_bytes?: integer
               copying_files?: boolean
               slow?:
@@ -3681,6 +3745,7 @@ errors:
   CHOSEN_KEY_IN_USE: '409'
   ENTITY_RESTORED: 503, can be retried
   GENERATION_CHANGED: '410'
+  IDENTITY_CHANGED: '410'
   PERMISSION_DENIED: '403'
   FLUSH_PROTECTED: '403'
   DATABASE_NOT_EMPTY: '409'

@@ -450,6 +450,8 @@ insic:
       requires: nothing
       accepts:
         - '[tenant]'
+      flags:
+        --report: no value
     tenant set-limits:
       requires: --root <tenant>
       flags:
@@ -488,6 +490,10 @@ insic:
         --into: text
         --cluster: text
         --yes: no value
+    tenant in-backup:
+      requires: --root <backup>
+      flags:
+        --cluster: text
     tenant delete:
       requires: --root <tenant>
       flags:
@@ -778,6 +784,8 @@ insic:
       requires: nothing
       accepts:
         - '[tenant]'
+      flags:
+        --report: no value
     api set-limits:
       requires: --root <tenant>
       flags:

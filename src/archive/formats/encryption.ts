@@ -1,10 +1,11 @@
 // Encrypts and decrypts stored objects in the age format (https://age-encryption.org/v1), if there are keys.
 import { peek } from '../../base/peek.ts'
 import { BACKUP_KEY, UnusableKey, backupKeys } from '../../config/backup-keys.ts'
+import { AGE_MAGIC } from '../../contract/backup-stream.ts'
 import { snapshotCorrupt } from '../../contract/frames.ts'
 import type { Decrypter, Encrypter } from './age.ts'
 
-const MAGIC = Buffer.from('age-encryption.org/v1\n')
+const MAGIC = Buffer.from(AGE_MAGIC)
 /** The library reads a header of any length into memory. Ours has about 100 bytes for each key, or 1,500 for a post-quantum one. */
 const HEADER_BYTES_MAX = 256 * 1024
 const POST_QUANTUM = /^(AGE-SECRET-KEY-PQ-1|age1pq1|age1tagpq1)/

@@ -4,8 +4,7 @@
 //   entry  term u48 | kind u8 | size u32 | data
 import { must } from '../../base/assert.ts'
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
-import { FRAME_TYPES } from '../../contract/frame-types.ts'
-import { FrameReader, encodeFrame, snapshotCorrupt } from '../../contract/frames.ts'
+import { FRAME_TYPES, FrameReader, encodeFrame, snapshotCorrupt } from '../../contract/frames.ts'
 import type { Span } from '../../contract/backup-stream.ts'
 
 const VERSION = 1

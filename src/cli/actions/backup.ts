@@ -31,14 +31,16 @@ import { SKIPPED_INDEXES_MIN } from '../../contract/backup-stream.ts'
 import type { BackupManifest } from '../../contract/backup-stream.ts'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
 import { OVERVIEW } from '../../contract/node-routes.ts'
-import { TENANT_RESTORE } from '../../contract/tenant-routes.ts'
+import { BACKUP_TENANTS, TENANT_RESTORE } from '../../contract/tenant-routes.ts'
 import type { RestoredTenant } from '../../contract/tenant-routes.ts'
 import { integerFlag, textFlag } from '../arguments.ts'
+import { listLines } from '../columns.ts'
 import { CommandFailure, argument, confirm, invalidArgument } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { STDIO } from '../file-input.ts'
 import { showingProgress, orRemark } from '../output.ts'
 import type { Line, Output } from '../output.ts'
+import { row } from '../row.ts'
 
 const BYTES_PER_MIB = 2 ** 20
 const MS_PER_SECOND = 1_000
@@ -339,6 +341,21 @@ function linesOfAll(found: readonly StoredBackup[], nowMs: number): string[] {
 
 const ageSeconds = (createdAt: string, nowMs: number): number =>
   Math.max(0, Math.round((nowMs - Date.parse(createdAt)) / MS_PER_SECOND))
+
+export async function tenantsInBackup(context: CommandContext): Promise<void> {
+  const chunks = await tellBackupFailure(
+    async () => (await openSource(argument(context, 0), textFlag(context, 'cluster') ?? null)).open(),
+    NOT_LISTED,
+  )
+  const found = await new Cluster(context.http()).tenantsInBackup({ stream: () => decrypted(chunks) })
+  const rows = found.tenants.map(({ keyUuid, liveScopeUuid, name }) => [
+    row(name),
+    keyUuid,
+    liveScopeUuid === null ? 'no' : 'yes',
+  ])
+  const lines = listLines(context.output, ['NAME', 'KEY UUID', 'IN THIS CLUSTER'], rows)
+  context.result(orRemark(lines, 'The backup has no tenants.'), BACKUP_TENANTS.output.toWire(found))
+}
 
 export const NOT_RESTORED = 'nothing was restored'
 

@@ -31,6 +31,13 @@ const CACHE_DATABASES = flag(
   'The databases in which Redis clients use the cache, separated by commas, or none.',
 )
 
+const BACKUP = parameter(
+  '<backup>',
+  'A file, a directory with backups (uses the newest), s3://BUCKET/PREFIX/, or - for standard input.',
+  { content: 'path' },
+)
+const BACKUP_CLUSTER = flag('--cluster <id>', 'Cluster ID, if there are backups of several clusters.')
+
 const YES = flag('--yes', 'Do not ask for confirmation.')
 const OVERLAP_FLAGS = [
   flag('--overlap <duration>', 'How long the old API key remains valid.', { defaultText: '24h' }),
@@ -145,18 +152,14 @@ export const TENANT_COMMANDS = commandsOf('root', {
       'By default, replaces the data of the tenant. Its API keys, aliases and quotas stay valid. With --as, creates a new tenant instead and prints its API key. If anything fails, nothing changes.',
     args: [
       parameter('<tenant>', 'The name of the tenant in the backup or, if several have this name, its key UUID.'),
-      parameter(
-        '<backup>',
-        'A file, a directory with backups (uses the newest), s3://BUCKET/PREFIX/, or - for standard input.',
-        { content: 'path' },
-      ),
+      BACKUP,
     ],
     flags: [
       flag('--as <name>', 'Restore it as a new tenant with this name, which must be unused.'),
       flag('--at <time>', 'Restore the end of the archived log (latest), or a time such as 2026-11-23T09:15:00Z.'),
       flag('--before <id>', 'Restore the moment before this record of the audit log, from the archived log.'),
       flag('--into <tenant>', 'Name or key UUID of the tenant to replace, if it differs from the one in the backup.'),
-      flag('--cluster <id>', 'Cluster ID, if there are backups of several clusters.'),
+      BACKUP_CLUSTER,
       YES,
     ],
     flagsAround: true,
@@ -169,11 +172,19 @@ export const TENANT_COMMANDS = commandsOf('root', {
     },
     load: async () => (await import('../actions/log-archive.ts')).restoreEntity,
   },
+  'tenant in-backup': {
+    summary: 'List the tenants in a backup of the cluster.',
+    args: [BACKUP],
+    flags: [BACKUP_CLUSTER],
+    flagsAround: true,
+    examples: { 'insic --root tenant in-backup /var/backups/insi/': 'with the key UUIDs that tenant restore accepts' },
+    load: async () => (await import('../actions/backup.ts')).tenantsInBackup,
+  },
   'tenant delete': {
     formerName: 'api delete',
     summary: 'Delete a tenant and all its data.',
     details:
-      'With a name or UUID, asks first on a terminal, and scripts need --yes. With an API key or its ID, never asks. With an alias instead of the tenant, deletes only that alias.',
+      'With a name or UUID, asks first on a terminal, and scripts need --yes. With an API key or its ID, never asks. With an alias instead of the tenant, deletes only that alias. A replaced API key is refused.',
     args: [TENANT],
     flags: [YES],
     flagsAround: true,

@@ -1,25 +1,22 @@
 // Shows administrative changes, and who made them.
 import { useState } from 'preact/hooks'
-import { open, useView } from '../address.ts'
+import { replace, useView } from '../address.ts'
 import { exactTime, nameText } from '../format.ts'
-import { Button, Empty, Filter, Problem, Table, useLoaded } from '../parts.tsx'
-import { insi } from '../session.ts'
+import { Button, Empty, Shown, Table, useLoaded } from '../parts.tsx'
+import { useIdentity } from '../session.ts'
 import { actionText, authorText, detailsText, targetText } from './audit-text.ts'
+import { Search } from './search.tsx'
 
 const COLUMNS = ['Time', 'Action', 'Tenant', 'What', 'By', 'Address', 'Details']
 const PAGE_RECORDS = 50
+const REFRESH_MS = 10_000
 
 export function AuditLogPage() {
   const { entity = '' } = useView()
   return (
     <>
       <div class="bar">
-        <Filter
-          label="Tenant"
-          placeholder="Tenant name"
-          value={entity}
-          onChange={(text) => open({ page: 'audit', entity: text })}
-        />
+        <Search label="Find tenants" value={entity} onInput={(text) => replace({ page: 'audit', entity: text })} />
       </div>
       <Records key={entity} entity={entity} />
     </>
@@ -27,14 +24,18 @@ export function AuditLogPage() {
 }
 
 function Records({ entity }: { readonly entity: string }) {
+  const { insi } = useIdentity()
   // Where each page starts. The current page is the last one.
   const [starts, setStarts] = useState<readonly (number | undefined)[]>([undefined])
   const after = starts.at(-1)
-  const filter = { entity: entity === '' ? undefined : entity, after, limit: PAGE_RECORDS }
-  const { error, value: page } = useLoaded((signal) => insi.insight.audit(filter, { signal }), [entity, after])
+  const filter = { search: entity === '' ? undefined : entity, after, limit: PAGE_RECORDS }
+  const loaded = useLoaded((signal) => insi.insight.audit(filter, { signal }), [entity, after], {
+    refreshMs: REFRESH_MS,
+  })
+  const page = loaded.value
   return (
     <>
-      <Problem error={error} />
+      <Shown of={loaded} what="the audit log" />
       {page?.records.length === 0 ? (
         <Empty title={entity === '' ? 'There are no changes yet.' : `There are no changes to ${entity}.`}>
           <p>When someone changes API keys, quotas or nodes, or deletes many values, it appears here.</p>

@@ -1,11 +1,13 @@
 // Lists, creates and revokes operator keys.
-import { useState } from 'preact/hooks'
 import { ROLES } from '../../contract/grant.ts'
 import type { Role } from '../../contract/grant.ts'
+import { AmountField, TTL, amountOf } from '../fields.tsx'
+import type { Fields } from '../fields.tsx'
 import { nameText, time } from '../format.ts'
-import { periodText, typedTtlMs } from '../keys-page.tsx'
-import { CopyButton, Empty, FormButton, LabeledInput, Problem, Table, useLoaded } from '../parts.tsx'
-import { insi } from '../session.ts'
+import { KEYS_REFRESH_MS, periodText } from '../keys-page.tsx'
+import { KeyText, WhileValid } from '../new-key.tsx'
+import { Empty, FormButton, LabeledInput, Shown, Table, useLoaded } from '../parts.tsx'
+import { useIdentity } from '../session.ts'
 
 const MEANINGS = {
   viewer: 'A viewer sees health, usage and the audit log',
@@ -13,16 +15,22 @@ const MEANINGS = {
 } as const
 
 export function OperatorsPage() {
-  const { error, reload, value: keys } = useLoaded((signal) => insi.operators.list({ signal }), [])
-  const [created, setCreated] = useState<string | null>(null)
-  const create = async (field: (name: string) => string): Promise<void> => {
-    const rights = { role: field('role') as Role, ttlMs: typedTtlMs(field('ttl')) ?? undefined }
-    setCreated((await insi.operators.create(field('name'), rights)).key)
+  const { insi } = useIdentity()
+  const loaded = useLoaded((signal) => insi.operators.list({ signal }), [], { refreshMs: KEYS_REFRESH_MS })
+  const { reload, value: keys } = loaded
+  const create = async (field: Fields) => {
+    const rights = { role: field('role') as Role, ttlMs: amountOf(field, TTL) ?? undefined }
+    const { id, key } = await insi.operators.create(field('name'), rights)
     reload()
+    return (
+      <WhileValid exists={async (signal) => (await insi.operators.list({ signal })).some((one) => one.id === id)}>
+        Copy the new key now, because it is only shown once. It is for {nameText(field('name'))}:{' '}
+        <KeyText apiKey={key} />
+      </WhileValid>
+    )
   }
   const revoke = async (id: string): Promise<void> => {
     await insi.operators.revoke(id)
-    if (created?.startsWith(id) === true) setCreated(null)
     reload()
   }
   return (
@@ -39,15 +47,10 @@ export function OperatorsPage() {
               </label>
             ))}
           </fieldset>
-          <LabeledInput label="Expires in" name="ttl" placeholder="never" />
+          <AmountField of={TTL} placeholder="never" />
         </FormButton>
       </div>
-      <Problem error={error} />
-      {created === null ? null : (
-        <p role="status" class="notice">
-          Copy the new key now, because it is only shown once: <code>{created}</code> <CopyButton text={created} />
-        </p>
-      )}
+      <Shown of={loaded} what="operator keys" />
       {keys === undefined ? null : keys.length === 0 ? (
         <Empty title="There are no operator keys yet." />
       ) : (

@@ -6,6 +6,7 @@ import { KEY_SECRET_RENEW, OPERATOR_KEYS, TENANT_KEYS, TENANT_ROTATE } from '../
 import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import {
   ALIASES,
+  BACKUP_TENANTS,
   KEYS,
   LIMIT_ROUTES,
   PING,
@@ -121,6 +122,10 @@ export function tenantHandlers(deps: HttpDeps): Handlers {
       return settings.set(caller, cacheDatabases)
     }),
     [TENANT_RESTORE.name]: (ctx) => restore(ctx, deps),
+    [BACKUP_TENANTS.name]: async (ctx) => {
+      const found = await readBackup(ctx, deps, (chunks) => deps.services.tenantRestores.tenantsIn(chunks))
+      sendJson(ctx, JSON.stringify(BACKUP_TENANTS.output.toWire(found)))
+    },
     ...routeHandler(INSIGHT.entity, async ({ rootApiKey }, { caller, consistency }) => ({
       entity: await insight.entity(caller, rootApiKey, consistency),
     })),
@@ -138,15 +143,22 @@ function requireStrict(strictTokens: boolean | null): void {
 }
 
 /** The body of the request is a backup. */
-async function restore(ctx: RequestContext, { clock, services: { tenantRestores } }: HttpDeps): Promise<void> {
-  const { req } = ctx
-  const caller = writerOf(ctx, TENANT_RESTORE)
+function readBackup<Result>(
+  { req }: RequestContext,
+  { clock }: HttpDeps,
+  read: (chunks: AsyncIterable<Buffer>) => Promise<Result>,
+): Promise<Result> {
   const [checksum] = checksumsIn(req.headers)
   if (checksum !== undefined) throw unchecked(checksum.header, 'Leave it out, because a backup has its own checksums')
-  const fields = queryFields(req)
-  const { as, entity, into } = parseInput(fields, TENANT_RESTORE)
+  return whileReceiving(req, clock, () => read(req.iterator({ destroyOnReturn: false })))
+}
+
+async function restore(ctx: RequestContext, deps: HttpDeps): Promise<void> {
+  const caller = writerOf(ctx, TENANT_RESTORE)
+  const { as, entity, into } = parseInput(queryFields(ctx.req), TENANT_RESTORE)
   const request = { entity: entity.trim(), newName: as?.trim() ?? null, replacedKeyUuid: into }
-  const chunks = req.iterator({ destroyOnReturn: false })
-  const restored = await whileReceiving(req, clock, () => tenantRestores.restore(request, chunks, caller))
+  const restored = await readBackup(ctx, deps, (chunks) =>
+    deps.services.tenantRestores.restore(request, chunks, caller),
+  )
   sendJson(ctx, JSON.stringify(TENANT_RESTORE.output.toWire(restored)))
 }

@@ -8,11 +8,10 @@ import { durationText } from '../../base/time-text.ts'
 import { decodeContentHead } from '../../contract/backup-stream.ts'
 import type { BackupManifest, ContentHead } from '../../contract/backup-stream.ts'
 import { insiError } from '../../contract/errors.ts'
-import { FRAME_TYPES } from '../../contract/frame-types.ts'
-import { snapshotCorrupt } from '../../contract/frames.ts'
+import { FRAME_TYPES, snapshotCorrupt } from '../../contract/frames.ts'
 import type { Frame } from '../../contract/frames.ts'
 import { CACHE_LEASE_WAIT_MS, RESTORE_SIGN_INTERVAL_MS, RESTORE_SILENCE_MS_MAX } from '../../contract/limits.ts'
-import type { RestoredTenant } from '../../contract/tenant-routes.ts'
+import type { BackupTenants, RestoredTenant } from '../../contract/tenant-routes.ts'
 import { KeptPages } from '../../state/collection-records.ts'
 import type { RestoreEnding, RestoredRecord } from '../../state/commands/command-kinds.ts'
 import type { TenantId } from '../../state/commands/commands.ts'
@@ -21,6 +20,7 @@ import { TenantFinder, assertReadable, datumOf } from '../../state/snapshots/bac
 import type { BackupRecord, TenantDatum } from '../../state/snapshots/backup-records.ts'
 import { recordsInFrame } from '../../state/snapshots/snapshot-format.ts'
 import type { TenantRecord } from '../../state/state-reader.ts'
+import { keyIdOf } from '../access/tokens.ts'
 import type { BlobService } from '../files/blobs.ts'
 import { originRecords } from '../monitoring/audit.ts'
 import type { CommonParts } from '../parts.ts'
@@ -28,6 +28,7 @@ import type { AuditDetails, AuditTrail } from '../requests/audit-note.ts'
 import { ROOT_REQUESTER, isRepeated, requiringSame } from '../requests/idempotency.ts'
 import type { Requester } from '../requests/idempotency.ts'
 import { settingsCommandFor } from '../tenants/cache-databases.ts'
+import { finalKeyUuid } from '../tenants/creation.ts'
 import { ownerOf } from '../tenants/owner.ts'
 import type { TenantService } from '../tenants/tenants.ts'
 
@@ -91,17 +92,34 @@ export class TenantRestoreService {
   ): Promise<RestoredTenant> {
     if (request.newName !== null && request.replacedKeyUuid !== null)
       throw insiError('INVALID_FIELD', 'A restore either creates a tenant or replaces one. Leave out `as` or `into`')
+    return this.#read(chunks, (source) => this.#restoreFrom(source, request, requester))
+  }
+
+  /** Reads only the beginning of a backup. Rejects with BACKUP_UNUSABLE. */
+  async tenantsIn(chunks: AsyncIterable<Buffer>): Promise<BackupTenants> {
+    const { finder, manifest } = await this.#read(chunks, async (source) => source)
+    await this.#deps.replicator.readBarrier()
+    const liveFormOf = finder.liveFormsIn(this.#liveTenants())
+    const tenants = finder.tenants.map((tenant) => ({
+      name: tenant.name,
+      keyUuid: tenant.keyUuid,
+      keyId: keyIdOf({ kind: 'entity', keyUuid: finalKeyUuid(tenant.keyUuid) }),
+      liveScopeUuid: liveFormOf(tenant)?.scopeUuid ?? null,
+    }))
+    return { backupCreatedAt: manifest.createdAt, tenants }
+  }
+
+  async #read<Result>(chunks: AsyncIterable<Buffer>, use: (source: Source) => Promise<Result>): Promise<Result> {
     const bytes = decompressed(chunks)
     try {
       const backup = await IncomingBackup.begin(bytes)
       assertReadable(backup.manifest)
-      const finder = new TenantFinder(request.entity)
+      const finder = new TenantFinder()
       const frames = backup.frames()
       for await (const { payload, typeCode } of frames) {
         if (typeCode !== FRAME_TYPES.records) continue
         const first = finder.search(recordsInFrame(payload))
-        if (first !== null)
-          return await this.#restoreFrom({ finder, first, frames, manifest: backup.manifest }, request, requester)
+        if (first !== null) return await use({ finder, first, frames, manifest: backup.manifest })
       }
       throw snapshotCorrupt('it has no data')
     } catch (error) {
@@ -120,7 +138,7 @@ export class TenantRestoreService {
     const { tenants, log, reader, replicator } = this.#deps
     const { newName } = request
     await replicator.readBarrier()
-    const source = finder.found(this.#liveTenants())
+    const source = finder.found(request.entity, this.#liveTenants())
     const findReplaced = () => (newName === null ? this.#replacedBy(source, finder, request.replacedKeyUuid) : null)
     let replaced = findReplaced()
     const name = newName ?? replaced?.name ?? source.name
@@ -199,7 +217,7 @@ export class TenantRestoreService {
       if (tenant !== undefined) return tenant
       throw insiError('ENTITY_NOT_FOUND', `No tenant in this cluster has the name or key UUID '${wanted}'`)
     }
-    const tenant = finder.liveFormOf(source, live)
+    const tenant = finder.liveFormsIn(live)(source)
     if (tenant !== undefined) return tenant
     const advice = adviceFor(source.name, named)
     throw insiError('ENTITY_NOT_FOUND', `The tenant '${source.name}' of the backup is not in this cluster. ${advice}`)

@@ -120,7 +120,7 @@ export class AuditService implements ChangeListener {
   /** One page, newest first. Only root sees the prefixes of deleted values. */
   async list(
     caller: Caller,
-    { action, after, entity, limit, maxAgeMs }: ParsedInputOf<typeof AUDIT>,
+    { action, after, entity, limit, maxAgeMs, search }: ParsedInputOf<typeof AUDIT>,
     consistency: Consistency,
   ): Promise<OutputOf<typeof AUDIT>> {
     const { clock, readGate, reader } = this.#deps
@@ -133,6 +133,7 @@ export class AuditService implements ChangeListener {
       if (record.timeMs < sinceMs) return false
       const entry = entryOf(record, 'wall')
       if (entity !== null && entry.entity !== entity) return true
+      if (search !== null && entry.entity?.toLowerCase().includes(search.toLowerCase()) !== true) return true
       if (action !== null && !`${entry.action}.`.startsWith(`${action}.`)) return true
       if (records.length === countMax) next = records.at(-1)?.id ?? null
       else records.push(caller.role && entry.action === VALUES_DELETED ? { ...entry, target: null } : entry)

@@ -91,13 +91,12 @@ export function datumOf(
   }
 }
 
-/** Finds a tenant by its name or the UUID of its key. */
+/** Collects the tenants of a backup. */
 export class TenantFinder {
-  readonly #wanted: string
   readonly #tenants: TenantRecord[] = []
 
-  constructor(wanted: string) {
-    this.#wanted = wanted
+  get tenants(): readonly TenantRecord[] {
+    return this.#tenants
   }
 
   /** Returns the records after the last tenant. Null if there may be more tenants. */
@@ -114,22 +113,25 @@ export class TenantFinder {
     return others.length > 0 ? others : null
   }
 
-  /** The one of the `live` tenants that a tenant of the backup has become. Another one can have got its name since then. */
-  liveFormOf(source: TenantRecord, live: readonly TenantRecord[]): TenantRecord | undefined {
-    const isTwin = ({ createdAtMs, name }: TenantRecord): boolean =>
-      createdAtMs === source.createdAtMs && name === source.name
+  /** Returns a function that finds the one of the `live` tenants that a tenant of the backup has become. Another one can have got its name. */
+  liveFormsIn(live: readonly TenantRecord[]): (source: TenantRecord) => TenantRecord | undefined {
+    const originOf = ({ createdAtMs, name }: TenantRecord): string => `${createdAtMs} ${name}`
+    const twins = Map.groupBy(this.#tenants, originOf)
     // A rotation changes the key, a restore the scope, and a declaration can change the name.
-    const same = live.find(({ keyUuid, scopeUuid }) => keyUuid === source.keyUuid || scopeUuid === source.scopeUuid)
-    const twin = live.find(isTwin)
-    return same ?? (twin && this.#tenants.filter(isTwin).length === 1 ? twin : undefined)
+    const byKey = Map.groupBy(live, ({ keyUuid }) => keyUuid)
+    const byScope = Map.groupBy(live, ({ scopeUuid }) => scopeUuid)
+    const byOrigin = Map.groupBy(live, originOf)
+    return (source) => {
+      const twin = twins.get(originOf(source))?.length === 1 ? byOrigin.get(originOf(source)) : undefined
+      return (byKey.get(source.keyUuid) ?? byScope.get(source.scopeUuid) ?? twin)?.[0]
+    }
   }
 
-  /** Also finds a tenant by the key UUID that it has among the `live` ones. Throws ENTITY_NOT_FOUND or ENTITY_AMBIGUOUS. */
-  found(live: readonly TenantRecord[]): TenantRecord {
-    const wanted = this.#wanted
-    const meant = live.filter(({ keyUuid }) => keyUuid === wanted)
+  /** Finds a tenant by its name or key UUID, also the one that it has among the `live` ones. Throws ENTITY_NOT_FOUND or ENTITY_AMBIGUOUS. */
+  found(wanted: string, live: readonly TenantRecord[]): TenantRecord {
+    const meantBy = this.liveFormsIn(live.filter(({ keyUuid }) => keyUuid === wanted))
     const [tenant, ...others] = this.#tenants.filter(
-      (one) => one.name === wanted || one.keyUuid === wanted || this.liveFormOf(one, meant) !== undefined,
+      (one) => one.name === wanted || one.keyUuid === wanted || meantBy(one) !== undefined,
     )
     if (tenant !== undefined && others.length === 0) return tenant
     if (tenant !== undefined) {

@@ -7,8 +7,7 @@
 // streamHash combines the checksums of all frames before the trailer. The only version so far is 1.
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/byte-codec.ts'
 import { mix } from '../../base/hash-mix.ts'
-import { FRAME_TYPES } from '../../contract/frame-types.ts'
-import { FrameReader, encodeFrame, snapshotCorrupt } from '../../contract/frames.ts'
+import { FRAME_TYPES, FrameReader, encodeFrame, snapshotCorrupt } from '../../contract/frames.ts'
 import type { Frame } from '../../contract/frames.ts'
 import type { StoreEntry } from '../../storage/ordered-store.ts'
 

@@ -1,7 +1,9 @@
 // insic tenant restore, with backups in a directory.
+import { randomBytes } from 'node:crypto'
 import { mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { BACKUP_HEAD_BYTES } from '../../../src/contract/tenant-routes.ts'
 import { HttpNode, SECRET } from '../../support/nodes/http-node.ts'
 import { run } from '../../unit/cli/run.ts'
 import type { Ran } from '../../unit/cli/run.ts'
@@ -93,4 +95,20 @@ test('if another tenant has the name, the error names the flag that replaces its
   expect(await valueOf(second)).toBe('first')
   const { stderr } = await insic(['tenant', 'restore', 'blog', file, '--into', 'shop'])
   expect(stderr).toContain('this would replace the data of shop.')
+})
+
+test('the tenants in a backup are listed from its beginning, however large it is', async () => {
+  const large = await node.createKey('large')
+  const body = randomBytes(BACKUP_HEAD_BYTES + 2 ** 20)
+  await node.call('public', '/db/api/v1/blob/set?key=noise', { token: large, method: 'PUT', body })
+  const file = path.join(directory, 'large')
+  expect(await insic(['cluster', 'backup', file])).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/Size: +\d{8} /),
+  })
+  expect(await insic(['tenant', 'delete', large])).toMatchObject({ code: 0 })
+  expect(await insic(['tenant', 'rotate', 'shop'])).toMatchObject({ code: 0 })
+  const { stdout } = await insic(['tenant', 'in-backup', file])
+  expect(stdout).toMatch(/^shop\s+[\da-f-]{36}\s+yes$/m)
+  expect(stdout).toMatch(/^large\s+[\da-f-]{36}\s+no$/m)
 })

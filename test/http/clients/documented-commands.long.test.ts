@@ -96,6 +96,7 @@ function wordsOf(text: string): string[] | null {
   if (command.access === 'nothing' || command.access === 'configuration' || NOT_RUN.has(name)) return null
   if (name === 'tenant restore' && !rest.includes('--as'))
     return [...command.path, 'shop', `${directory}/backup.insi`, '--yes']
+  if (name === 'tenant in-backup') return [...command.path, `${directory}/backup.insi`]
   if (name !== 'tenant restore' && command.args.some(({ content }) => content === 'path')) {
     const args = command.args.flatMap(({ content, usage }) =>
       content === 'path' ? `${directory}/${(fileCount += 1)}` : usage.startsWith('<') ? 'user' : [],

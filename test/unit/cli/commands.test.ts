@@ -101,6 +101,7 @@ test('every command that needs a client has an example here', () => {
     'entity restore',
     'lock',
     'tenant rotate',
+    'tenant in-backup',
     'key renew-secret',
     'operator add',
     'operator list',

@@ -30,6 +30,7 @@ const COMMAND_NAMES: Readonly<Record<string, string>> = {
   'admin.api.create': 'api add',
   'admin.api.ensure': 'admin ensure-key',
   'admin.api.delete': 'api delete',
+  'admin.entity.inBackup': 'tenant in-backup',
   'admin.entity.restore': 'entity restore',
   'admin.limits.get': 'api limits',
   'admin.limits.set': 'api set-limits',

@@ -53,6 +53,8 @@ test('every route of the API that needs a key has a method that is tested here',
   elsewhere.push(`${API}/redis/live`)
   // Tested in test/http/tenant-restore.long.test.ts.
   elsewhere.push(`${API}/admin/entity/restore`)
+  // Tested in test/http/clients/cli-tenant-restore.test.ts.
+  elsewhere.push(`${API}/admin/entity/in-backup`)
   // Tested in test/http/export.test.ts.
   elsewhere.push(`${API}/export`)
   // Tested in test/cluster/keys/operators.test.ts.

@@ -1,6 +1,5 @@
 import { IncomingBackup } from '../../../../src/archive/formats/incoming-backup.ts'
-import { FRAME_TYPES } from '../../../../src/contract/frame-types.ts'
-import { encodeFrame } from '../../../../src/contract/frames.ts'
+import { FRAME_TYPES, encodeFrame } from '../../../../src/contract/frames.ts'
 
 const begin = (bytes: Buffer): Promise<IncomingBackup> =>
   IncomingBackup.begin(

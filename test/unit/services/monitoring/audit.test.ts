@@ -13,7 +13,7 @@ const note = ({ services }: ServiceNode, target: string): Promise<void> =>
   services.audit.trailOf(ROOT_CALLER, ORIGIN).note({ action: 'test', entity: null, target, details: {} })
 
 async function records({ services }: ServiceNode): Promise<readonly AuditEntry[]> {
-  const all = { action: null, after: null, entity: null, limit: null, maxAgeMs: null }
+  const all = { action: null, after: null, entity: null, limit: null, maxAgeMs: null, search: null }
   return (await services.audit.list(ROOT_CALLER, all, 'linearizable')).records
 }
 
