@@ -11,7 +11,11 @@ const MORE = [
 ]
 // Some of its single members exceed the default limit of nginx.
 if (process.env['INSI_PROXY'] !== 'nginx') MORE.push('http/clients/cli-collections.long')
-const files = [...USUAL, 'browser/{browser,console}', ...(process.env['ALL_CASES'] === undefined ? [] : MORE)]
+const files = [
+  ...USUAL,
+  'browser/{browser,console,console-tls}',
+  ...(process.env['ALL_CASES'] === undefined ? [] : MORE),
+]
 
 export default {
   ...base,
