@@ -1,7 +1,7 @@
 // The dashboard for usage by tenant. The first row needs only /metrics. The others need /metrics/entities, which is optional.
 import { STRIP_HEIGHT, bars, graph, stat, table } from './board.ts'
 import type { Board, Panel } from './board.ts'
-import { cluster, hitRatio, named, rate } from './promql.ts'
+import { cluster, hitRatio, named, quantile, rate } from './promql.ts'
 import { ANNOTATIONS, CLUSTER_VARIABLES } from './variables.ts'
 
 /** Usage is part of the replicated state, so all nodes report the same value, except those that are behind. */
@@ -20,6 +20,12 @@ const EVICTIONS = named(`max by (entity) (${rate(cluster('insi_entity_cache_evic
 
 const LENGTHS = `max by (entity, db, key) (${cluster('insi_entity_collection_members')})`
 const GROWTH = `60 * max by (entity, db, key) (deriv(${cluster('insi_entity_collection_members')}[5m]))`
+
+const latencyAt = (part: number): string =>
+  named(`topk(10, ${quantile(part, cluster('insi_entity_latency_seconds_bucket'), 'entity')} > 0)`)
+const timeIn = (series: string): string => `sum by (entity) (${rate(cluster(series))})`
+const TOTAL_TIME = timeIn('insi_entity_latency_seconds_sum')
+const OWN_SHARE = named(`${timeIn('insi_entity_own_latency_seconds_total')} / topk(10, ${TOTAL_TIME} > 0)`)
 
 const UUID_COLUMN = { title: 'API key UUID', width: 320 }
 
@@ -179,6 +185,33 @@ const LARGEST: readonly Panel[] = [
   ),
 ]
 
+const LATENCY: readonly Panel[] = [
+  graph(
+    8,
+    'Latency, median',
+    { description: 'The ten tenants whose usual request takes longest.', unit: 's', min: 0 },
+    [latencyAt(0.5), '{{name}}'],
+  ),
+  graph(
+    8,
+    'Latency, slowest 1%',
+    { description: 'The ten slowest tenants. Blocking, streams, files and ranges of keys do not count.', unit: 's', min: 0 },
+    [latencyAt(0.99), '{{name}}'],
+  ),
+  graph(
+    8,
+    'Caused by the tenant',
+    {
+      description:
+        'The share of its latency that a tenant causes with its own scripts, queued requests and rate limits. The cluster causes the rest. Shows the ten that wait longest in total.',
+      unit: 'percentunit',
+      min: 0,
+      max: 1,
+    },
+    [OWN_SHARE, '{{name}}'],
+  ),
+]
+
 const QUEUES: readonly Panel[] = [
   graph(
     12,
@@ -249,6 +282,7 @@ export const TENANTS_BOARD: Board = {
   rows: [
     { title: 'All tenants', panels: ALL },
     { title: 'Per tenant (needs metrics.entities and a scrape of /metrics/entities)', panels: LARGEST },
+    { title: 'Is a tenant slow, and why? (needs metrics.entities)', panels: LATENCY },
     { title: 'Which queue is backed up? (needs metrics.entities)', panels: QUEUES },
     { title: 'Is the cache of a tenant too small? (needs metrics.entities)', panels: CACHES },
   ],

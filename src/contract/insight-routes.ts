@@ -277,6 +277,18 @@ const SLOW_GROUP = object({
 })
 export type SlowGroup = ValueOf<typeof SLOW_GROUP>
 
+/** How long a request took, and who caused that. */
+const QUANTILE = object({
+  durationMs: quantity,
+  /** For the tenant's scripts, large commands, queued requests and rate limits. */
+  ownMs: quantity,
+  /** For disks, the network, the leader and the load of others. */
+  clusterMs: quantity,
+})
+/** The quantiles are null if there were no requests. */
+const LATENCY = object({ requests: count(1200), p50: nullable(QUANTILE), p99: nullable(QUANTILE) })
+export type Latency = ValueOf<typeof LATENCY>
+
 const HOT_KEY = object({
   key: string('user:7'),
   keyEncoding: KEY_ENCODING,

@@ -351,6 +351,12 @@ export const BOTH_SPACES: readonly Space[] = ['value', 'cache']
 /** Rows in a list of a tenant's activity, and how much it has of the name of a key or a client. */
 export const ACTIVITY_ROWS_MAX = 1_000
 export const ACTIVITY_NAME_BYTES_MAX = 512
+/** A tenant's latency covers the current period and the one before. */
+export const LATENCY_PERIOD_MS = 120_000
+/** The upper bounds of its buckets. Nodes add up each other's buckets, so all releases need the same ones. */
+export const LATENCY_BUCKETS_MS = [0.5, 1, 2.5, 5, 10, 20, 40, 70, 125, 250, 500, 1_000, 2_000, 4_000] as const
+/** A command or request is slow if it takes this long. */
+export const SLOW_REQUEST_MS_MIN = 100
 /** Slow commands that a node remembers for each tenant. */
 export const SLOW_COMMANDS_MAX = 128
 /** A slow command that ran for this long counts as a cause of the delay. The others mainly waited. */

@@ -284,7 +284,7 @@ export class Dispatcher implements Dispatching {
     if (!isResumed && connection.out.sizeBytes <= REPLY_BYTES_AT_ONCE) return wait()
     return connection
       .flush()
-      .then(() => connection.nextTurn())
+      .then(() => (this.#meter.onWake(), connection.nextTurn()))
       .then(wait)
   }
 

@@ -4,7 +4,7 @@ import { LineBudget } from '../base/log.ts'
 import { RequestTrace, runTraced } from '../base/request-trace.ts'
 import { ERRORS, isErrorCode } from '../contract/errors.ts'
 import type { Fault } from '../contract/errors.ts'
-import { FAILURE_LINES_PER_SECOND_MAX } from '../contract/limits.ts'
+import { FAILURE_LINES_PER_SECOND_MAX, SLOW_REQUEST_MS_MIN } from '../contract/limits.ts'
 import { TRANSACTIONS } from '../contract/transaction-routes.ts'
 import type { CommandReport } from '../executor/command-reports.ts'
 import type { TableEntry } from '../redis/commands/command.ts'
@@ -13,7 +13,6 @@ import { errorWordOf, failureOf, isServerError, isTemporary } from '../redis/pro
 import type { RedisConnection } from '../redis/session/connection.ts'
 import { UNITS } from '../services/admission/work.ts'
 import { faultOf } from '../services/monitoring/limit-list.ts'
-import { SLOW_REQUEST_MS_MIN } from '../services/monitoring/request-history.ts'
 import type { CommandResult } from '../state/commands/commands.ts'
 import type { Request } from './request.ts'
 import { noteTraffic, subjectOfCommand } from './traffic.ts'
@@ -39,6 +38,8 @@ export class Meter {
   #durationMs = 0
   /** The duration without the time spent waiting. Brief commands are not timed. */
   #runningMs = 0
+  /** The part of the duration that the tenant has not caused. Null if the command does not count for its latency. */
+  #clusterMs: number | null = null
   #wasSlow = false
   #isBlocking = false
   #trace: RequestTrace | null = null
@@ -60,7 +61,7 @@ export class Meter {
     this.#restart()
   }
 
-  /** Call this when a command has stopped blocking. */
+  /** Call this when a command has stopped blocking, or its client has read the replies before it. */
   onWake(): void {
     this.#restart()
     this.arrivedMs = this.startedMs
@@ -126,6 +127,7 @@ export class Meter {
     const followsSlow = this.#durationMs >= SLOW_REQUEST_MS_MIN
     this.#durationMs = durationMs
     this.#runningMs = Math.min(runningMs, durationMs)
+    this.#clusterMs = null
     if (!this.#isBlocking) noteTraffic(this.#connection, request, nowMs, report)
     deps.metrics.onCommand(command.name, error === undefined ? 'ok' : 'error', this.#durationMs, hasWaited)
     if (error !== undefined) return this.#countFailed(request, error, nowMs)
@@ -170,10 +172,10 @@ export class Meter {
   #noteLatency({ access, list }: TableEntry, nowMs: number): void {
     const { deps, hasWaited, owner, tenantRunningMs } = this.#connection
     // The time for a range depends on the number of its keys.
-    if (hasWaited || list !== undefined || access === 'deleteRange') return
+    if (list !== undefined || access === 'deleteRange') return
     const startMs = this.#admittedMs + tenantRunningMs
-    if (startMs <= nowMs && !deps.services.locks.hasDelayed(owner, this.#admittedMs, nowMs))
-      deps.metrics.service.onTimed(this.arrivedMs, startMs, nowMs)
+    if (startMs > nowMs || deps.services.locks.hasDelayed(owner, this.#admittedMs, nowMs)) this.#clusterMs = 0
+    else this.#clusterMs = hasWaited ? nowMs - startMs : deps.metrics.service.onTimed(this.arrivedMs, startMs, nowMs)
   }
 
   #countFailed(request: Request, error: Error | Buffer, nowMs: number): void {
@@ -182,6 +184,7 @@ export class Meter {
     this.#failedTransaction = null
     if (transaction !== null) this.#runningMs = Math.min(transaction.runningMs, this.#durationMs)
     // A blocking command can fail in the middle of its wait.
+    if (this.#isBlocking) this.#durationMs = this.#runningMs
     const failure = this.#countError(command, error, !isArityMet(command.arity, args), this.#isBlocking ? null : nowMs)
     this.#note(request, 1, failure, transaction?.script)
   }
@@ -233,6 +236,7 @@ export class Meter {
       fault: failure?.fault ?? 'none',
       requestId: '',
       durationMs,
+      clusterMs: this.#clusterMs,
       caller,
       trace: null,
     }

@@ -1,5 +1,6 @@
 // All metrics of a node with their type, unit, labels and help text. docs/reference/METRICS.md is generated from this catalog, and dashboards
 // and alerts are checked against it. Names end with their unit, counters with `_total`, and durations are in seconds.
+import { LATENCY_BUCKETS_MS } from '../contract/limits.ts'
 import { seriesTable } from './series.ts'
 
 /** Label values that are known in advance. Their series start at 0 instead of being absent. */
@@ -416,6 +417,15 @@ export const PER_TENANT_SERIES = seriesTable({
   insi_entity_requests_total: {
     labels: ['entity'],
     help: 'Requests that this node received from each of the busiest tenants, including rejected ones.',
+  },
+  insi_entity_latency_seconds: {
+    labels: ['entity'],
+    buckets: LATENCY_BUCKETS_MS.map((boundMs) => boundMs / 1_000),
+    help: `Time that this node took to answer the tenants whose requests took longest in total in the last few minutes. Each has ${LATENCY_BUCKETS_MS.length + 3} series. Excludes refused requests, files, streams, ranges of keys, blocking, and waiting for a slow client.`,
+  },
+  insi_entity_own_latency_seconds_total: {
+    labels: ['entity'],
+    help: 'The part of that time which each of these tenants has caused with its own scripts, large commands, queued requests and rate limits. The cluster has caused the rest.',
   },
   insi_entity_work: {
     unit: 'none',

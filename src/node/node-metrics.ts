@@ -3,10 +3,11 @@ import { performance } from 'node:perf_hooks'
 import type { Clock } from '../base/clock.ts'
 import type { HttpListeners } from '../http/create-http.ts'
 import { stderrLines } from '../logging/line-output.ts'
-import { QUOTA_RESOURCES, ROLES } from '../metrics/catalog.ts'
+import { PER_TENANT_SERIES, QUOTA_RESOURCES, ROLES } from '../metrics/catalog.ts'
 import { keyLabelOf } from '../metrics/key-label.ts'
 import { by } from '../metrics/metrics.ts'
 import type { MetricsSources, Readings } from '../metrics/metrics.ts'
+import { PlainHistogram } from '../metrics/plain-reports.ts'
 import type { Samples } from '../metrics/plain-reports.ts'
 import type { RedisServer } from '../redis/server.ts'
 import { nodeIdOf } from '../replication/identity/address-book.ts'
@@ -55,7 +56,7 @@ export function metricsSources(parts: NodeParts): MetricsSources {
   }
 }
 
-/** The tenants that use the most, and those that send the most requests to this node. `other` is the total of all others. */
+/** The tenants that use the most, that send the most requests to this node, and that wait longest for it. `other` is the total of all others. */
 export async function tenantSamples(
   {
     clock,
@@ -67,10 +68,16 @@ export async function tenantSamples(
   }: Pick<Services, 'shares' | 'clock' | 'collections' | 'keyReads' | 'operations' | 'usage'>,
   reader: Pick<StateReader, 'tenant' | 'usage'>,
 ): Promise<Samples> {
-  const traffic = operations.traffic.busiest(usage.topCountMax).flatMap(({ tenantId, rejected, requests }) => {
-    const tenant = reader.tenant(tenantId)
-    return tenant === undefined ? [] : [{ ...tenant, requests, rejected }]
-  })
+  const firstBy = (measure: 'recentDurationMs' | 'recentRequests') =>
+    operations.traffic
+      .ranked(measure)
+      .values()
+      .map(({ tenantId }) => reader.tenant(tenantId))
+      .filter((tenant) => tenant !== undefined)
+      .take(usage.topCountMax)
+      .map((tenant) => ({ ...tenant, ...operations.traffic.totalsOf(tenant.tenantId) }))
+      .toArray()
+  const [traffic, timed] = [firstBy('recentRequests'), firstBy('recentDurationMs')]
   const work = shares
     .own()
     .slice(0, usage.topCountMax)
@@ -81,7 +88,7 @@ export async function tenantSamples(
   const totals = await usage.totals()
   const { top } = totals
   const names = new Map(
-    [...top, ...traffic, ...work, { keyUuid: 'other', name: 'other' }].map((one) => [one.keyUuid, one.name]),
+    [...top, ...traffic, ...timed, ...work, { keyUuid: 'other', name: 'other' }].map((one) => [one.keyUuid, one.name]),
   )
   const all = [...top, { keyUuid: 'other', ...totals.others() }]
   const listed = new Map([...top, ...traffic].map(({ tenantId, keyUuid }) => [tenantId, keyUuid]))
@@ -96,6 +103,11 @@ export async function tenantSamples(
     insi_entity_subscribers: all.map((one) => [{ entity: one.keyUuid }, one.subscribers]),
     insi_entity_requests_total: traffic.map((one) => [{ entity: one.keyUuid }, one.requests]),
     insi_entity_rate_limited_total: traffic.map((one) => [{ entity: one.keyUuid }, one.rejected]),
+    insi_entity_latency_seconds: timed.map(({ byBucket, durationMs, keyUuid }) => [
+      { entity: keyUuid },
+      new PlainHistogram(PER_TENANT_SERIES.insi_entity_latency_seconds.buckets, byBucket, durationMs),
+    ]),
+    insi_entity_own_latency_seconds_total: timed.map((one) => [{ entity: one.keyUuid }, one.ownMs / MS_PER_SECOND]),
     insi_entity_cache_reads_total: traffic.flatMap(({ tenantId, keyUuid }) =>
       Object.entries(keyReads.ofCache(tenantId)).map(([result, count]) => [{ entity: keyUuid, result }, count]),
     ),

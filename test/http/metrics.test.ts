@@ -6,6 +6,7 @@ import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'
 import { useSteadyTime } from '../support/steady-time.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
+import { eventually } from '../support/eventually.ts'
 
 useSteadyTime()
 
@@ -139,6 +140,37 @@ test('a tenant that floods the node is listed first, although it stores nothing'
   expect(valuesOf('insi_entity_rate_limited_total')).toEqual([String(rejected), '0'])
   const overview = (await node.call('private', '/db/api/v1/admin/overview', { token: ROOT_KEY })).json()
   expect(overview).toMatchObject({ entities: { top: [{ name: 'flood' }, { name: 'quiet', requests_per_second: 0 }] } })
+  await node.stop()
+})
+
+test('the latency of tenants has a bounded number of series, and those of a deleted tenant end', async () => {
+  const node = await HttpNode.start({ config: SHOW_TENANTS })
+  node.metrics.readFrom(metricsSourcesOf(node))
+  const { authenticator, operations } = node.services
+  const tokens = await Promise.all([1, 2, 3, 4].map((at) => node.createKey(`tenant ${at}`)))
+  const callers = await Promise.all(tokens.map(async (token) => authenticator.authenticate(token)))
+  // Those that no longer exist were the slowest.
+  const gone = Array.from({ length: 10_000 }, (_, at) => [1_000 + at, 9_000] as const)
+  for (const [tenantId, durationMs] of [...gone, ...callers.map((one, at) => [one.tenantId, 400 - at * 100] as const)]) {
+    operations.traffic.count(tenantId)
+    operations.traffic.countLatency(tenantId, durationMs, 100, 1)
+  }
+  const latencies = async () =>
+    seriesLines((await node.call('ops', '/metrics/entities')).text).filter((line) => line.includes('_latency_'))
+  const entity = `entity="${callers[0]?.keyUuid}"`
+  expect(await latencies()).toHaveLength(3 * 18)
+  expect(await latencies()).toEqual(
+    expect.arrayContaining([
+      `insi_entity_latency_seconds_bucket{le="0.25",${entity}} 0`,
+      `insi_entity_latency_seconds_bucket{le="0.5",${entity}} 1`,
+      `insi_entity_latency_seconds_sum{${entity}} 0.4`,
+      `insi_entity_own_latency_seconds_total{${entity}} 0.3`,
+    ]),
+  )
+
+  await node.call('private', '/db/api/v1/admin/api/delete', { token: ROOT_KEY, body: { key: tokens[0] } })
+  await eventually('it is gone', async () => !(await latencies()).join().includes(entity) || undefined)
+  expect(await latencies()).toHaveLength(3 * 18)
   await node.stop()
 })
 

@@ -5,7 +5,7 @@ import { Attempt } from '../../src/executor/attempt.ts'
 import { reportOfStopped } from '../../src/executor/command-reports.ts'
 import { Executor } from '../../src/executor/executor.ts'
 import { SourceFailed } from '../../src/services/files/content-exchange.ts'
-import { SLOW_REQUEST_MS_MIN } from '../../src/services/monitoring/request-history.ts'
+import { SLOW_REQUEST_MS_MIN } from '../../src/contract/limits.ts'
 import { replaceMethod } from '../sim/replace-method.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
@@ -310,7 +310,8 @@ test('slow commands have a request ID and phases, and all phases from the second
   slowDownWrites()
   await client.line('SET a 1')
   await client.line('SET a 2')
-  const slowest = services.slowRequests.slowest.toSorted((one, other) => one.requestId.localeCompare(other.requestId))
+  const ofRoot = async () => (await services.requestsOfAll()).flatMap((one) => one.slowest)
+  const slowest = (await ofRoot()).toSorted((one, other) => one.requestId.localeCompare(other.requestId))
   expect(slowest.map(({ phasesMs }) => Object.keys(phasesMs))).toEqual([
     ['limiter', 'write'],
     ['limiter', 'run', 'write', 'answer'],
@@ -321,7 +322,7 @@ test('slow commands have a request ID and phases, and all phases from the second
   }
   await services.limits.set(token, { diskBytes: 1 })
   await client.line('APPEND a more')
-  expect(services.slowRequests.slowest).toContainEqual(
+  expect(await ofRoot()).toContainEqual(
     expect.objectContaining({ route: 'APPEND', status: 400, error: 'OOM' }),
   )
   const entry = [2, expect.any(Number), expect.any(Number), ['APPEND', 'a'], expect.stringContaining('127.0.0.1'), '']

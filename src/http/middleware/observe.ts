@@ -3,11 +3,10 @@
 import { LineBudget } from '../../base/log.ts'
 import type { LogLevel } from '../../base/log.ts'
 import { RequestTrace, runTraced } from '../../base/request-trace.ts'
-import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
+import { FAILURE_LINES_PER_SECOND_MAX, SLOW_REQUEST_MS_MIN } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
 import { ROUTES } from '../../contract/routes.ts'
 import { Ticket } from '../../services/admission/ticket.ts'
-import { SLOW_REQUEST_MS_MIN } from '../../services/monitoring/request-history.ts'
 import type { AppDeps, HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { pathOf, queryOf, queryValue } from '../query.ts'
 import { describeSlow, noteTraffic } from '../request-traffic.ts'
@@ -82,10 +81,12 @@ export function observeRequests(deps: AppDeps): Middleware {
     metrics.onRequest(endpoint?.route.countedAs ?? endpoint?.route.name ?? NO_ROUTE, status, durationMs)
     if (endpoint !== null) {
       const { route } = endpoint
-      if (isOfService(route) && metrics.service.onAnswer(fault) && route.brief) noteLatency(ctx, deps, nowMs)
+      const takenMs = trace?.msOutside(CLIENT_PHASES, nowMs) ?? durationMs
+      const isTimed = isOfService(route) && metrics.service.onAnswer(fault) && route.brief
+      const clusterMs = isTimed ? noteLatency(ctx, deps, nowMs - takenMs, nowMs) : null
       if (caller !== null) noteTraffic(ctx, deps, caller, route, nowMs)
-      const slow = durationMs >= SLOW_REQUEST_MS_MIN ? describeSlow(ctx, deps, route, durationMs) : undefined
-      services.requestCounts.done(route, { status, fault, requestId, durationMs, caller, trace, slow })
+      const slow = takenMs >= SLOW_REQUEST_MS_MIN ? describeSlow(ctx, deps, route, takenMs) : undefined
+      services.requestCounts.done(route, { status, fault, requestId, durationMs: takenMs, clusterMs, caller, trace, slow })
     }
     // A node that leaves fails this check on purpose.
     if (endpoint?.route.name !== 'ops.readyz' || services.leaving.state !== 'released')
@@ -102,15 +103,16 @@ const CLIENT_PHASES = ['body', 'send']
 /** In the others, it waits for earlier requests of its connection or tenant. */
 const OWN_PHASES = [...CLIENT_PHASES, 'route', 'line']
 
+/** Returns the time that the cluster has needed. */
 function noteLatency(
   { state: { caller, trace } }: RequestContext,
   { metrics, services }: HttpDeps,
+  arrivedMs: number,
   nowMs: number,
-): void {
-  if (trace === null) return
+): number | null {
+  if (trace === null) return null
   const startMs = nowMs - trace.msOutside(OWN_PHASES, nowMs)
-  if (!services.locks.hasDelayed(caller, startMs, nowMs))
-    metrics.service.onTimed(nowMs - trace.msOutside(CLIENT_PHASES, nowMs), startMs, nowMs)
+  return services.locks.hasDelayed(caller, startMs, nowMs) ? 0 : metrics.service.onTimed(arrivedMs, startMs, nowMs)
 }
 
 function isSane(id: string): boolean {

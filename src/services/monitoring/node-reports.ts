@@ -4,12 +4,15 @@ import type { NodeProblems, NodeRequests, Protection } from '../../contract/node
 import type { Shape } from '../../contract/shape.ts'
 import { askOtherNodes } from '../../peers/json-questions.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { Parts } from '../parts.ts'
 import { CachedQueues } from './cached-queues.ts'
 import type { HealthService } from './health.ts'
 import { Refusals } from './refusals.ts'
 import type { RefusalsDeps } from './refusals.ts'
-import { LoadHistory, SlowRequests } from './request-history.ts'
+import { LoadHistory } from './request-history.ts'
+import type { SlowCommands } from './slow-commands.ts'
 
 const REPORT_WAIT_MS = 500
 
@@ -20,6 +23,7 @@ export type MachineLoad = Pick<NodeRequests, 'cpuCores' | 'diskFreeBytes'>
 interface ReportsDeps extends RefusalsDeps, Parts<'replicator'> {
   readonly version: string
   readonly health: HealthService
+  readonly slowCommands: SlowCommands
   readonly protection: () => { readonly current: Protection | undefined; problems(): NodeProblems['problems'] }
   readonly machineLoad: () => Promise<MachineLoad>
 }
@@ -27,7 +31,8 @@ interface ReportsDeps extends RefusalsDeps, Parts<'replicator'> {
 export function createReports(deps: ReportsDeps) {
   const { clock, health, machineLoad, replicator, version } = deps
   const load = new LoadHistory(clock)
-  const slowRequests = new SlowRequests(deps)
+  const nameOf = (tenantId: TenantId): string | null =>
+    tenantId === ROOT_TENANT_ID ? 'root' : (deps.reader.tenant(tenantId)?.name ?? null)
   const cachedQueues = new CachedQueues(deps)
   const refusals = new Refusals(deps, load)
   const requestsOfAll = reportsOfAll(replicator.channel, 'requests', NODE_REQUESTS, async () => ({
@@ -35,7 +40,7 @@ export function createReports(deps: ReportsDeps) {
     version,
     ...(await machineLoad()),
     load: load.steps(),
-    slowest: slowRequests.slowest,
+    slowest: deps.slowCommands.slowest(clock.nowMs(), nameOf),
   }))
   const problemsOfAll = reportsOfAll(replicator.channel, 'problems', NODE_PROBLEMS, async () => ({
     nodeId: replicator.status().nodeId,
@@ -53,8 +58,6 @@ export function createReports(deps: ReportsDeps) {
     refusals,
     /** Must be notified of each request. */
     load,
-    /** Must be notified of each data read and write. */
-    slowRequests,
     requestsOfAll,
     problemsOfAll,
   }

@@ -1,12 +1,11 @@
 // Operations per second of the whole cluster, by kind and by tenant. Each node counts its own requests, and the node that is
 // queried adds up the counts of all members that respond in time. Events are applied on every node, so their counts are not added up.
 import type { Clock } from '../../base/clock.ts'
-import { RecentMap } from '../../base/recent-map.ts'
 import type { OperationRates } from '../../contract/insight-routes.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import type { ServiceResponseTo } from '../../peers/service-messages.ts'
 import type { TenantId } from '../../state/commands/commands.ts'
-import { RATE_ENTRIES_MAX } from '../admission/rates/accounts.ts'
+import { TenantTraffic } from './tenant-traffic.ts'
 
 /** How long a node waits for the operation rates of other nodes. */
 export const OPERATIONS_WAIT_MS = 500
@@ -119,7 +118,7 @@ export class OperationsService {
     return {
       type: 'operations',
       rates: OPERATION_KINDS.map((_kind, at) => this.#counts.perSecond(at, nowMs)),
-      entities: this.traffic.busiest(BUSIEST_MAX).map(({ tenantId, perSecond }) => ({ tenantId, perSecond })),
+      entities: this.traffic.ranked('perSecond').slice(0, BUSIEST_MAX).map(({ amount, tenantId }) => ({ tenantId, perSecond: amount })),
     }
   }
 
@@ -144,69 +143,3 @@ export class OperationsService {
     }
   }
 }
-
-/** Short enough to show a flood within seconds, and long enough for a steady number. */
-const HALF_LIFE_MS = 5_000
-/** Requests within this time count as simultaneous. */
-const WEIGHING_STEP_MS = 1
-
-interface Traffic {
-  requests: number
-  rejected: number
-  /** The number of requests. Each loses half its weight every HALF_LIFE_MS. */
-  weight: number
-  weighedMs: number
-}
-
-interface TenantLoad {
-  readonly tenantId: TenantId
-  readonly perSecond: number
-  /** Since this node started or last dropped the tenant. Includes rejected requests. */
-  readonly requests: number
-  /** Rejected because of the tenant's rate limit. */
-  readonly rejected: number
-}
-
-/**
- * Counts the requests that this node received from each tenant, so that operators can see who causes the load. Tenants that have not sent
- * requests recently are dropped once there are too many.
- */
-export class TenantTraffic {
-  readonly #clock: Clock
-  readonly #tenants = new RecentMap<TenantId, Traffic>(RATE_ENTRIES_MAX)
-
-  constructor(clock: Clock) {
-    this.#clock = clock
-  }
-
-  count(tenantId: TenantId, nowMs = this.#clock.monotonicMs()): void {
-    const known = this.#tenants.get(tenantId)
-    const traffic = known ?? { requests: 0, rejected: 0, weight: 0, weighedMs: nowMs }
-    traffic.requests += 1
-    if (nowMs - traffic.weighedMs >= WEIGHING_STEP_MS) {
-      traffic.weight = weightOf(traffic, nowMs)
-      traffic.weighedMs = nowMs
-    }
-    traffic.weight += 1
-    if (known === undefined) this.#tenants.set(tenantId, traffic)
-  }
-
-  /** Must be called after count() for the same request. */
-  countRejected(tenantId: TenantId): void {
-    const traffic = this.#tenants.get(tenantId)
-    if (traffic !== undefined) traffic.rejected += 1
-  }
-
-  /** The tenants with the most requests per second, in descending order. */
-  busiest(countMax: number): TenantLoad[] {
-    const nowMs = this.#clock.monotonicMs()
-    const loads = [...this.#tenants.entries()].map(([tenantId, traffic]): TenantLoad => {
-      const perSecond = (weightOf(traffic, nowMs) * Math.LN2 * 1_000) / HALF_LIFE_MS
-      return { tenantId, perSecond, requests: traffic.requests, rejected: traffic.rejected }
-    })
-    return loads.toSorted((one, other) => other.perSecond - one.perSecond).slice(0, countMax)
-  }
-}
-
-const weightOf = ({ weight, weighedMs }: Traffic, nowMs: number): number =>
-  weight * 2 ** ((weighedMs - nowMs) / HALF_LIFE_MS)

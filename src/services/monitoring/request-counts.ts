@@ -1,14 +1,17 @@
 // What the node records about a request of either protocol: its rates, its load, its duration and its entry in the audit log. Every request
 // is described by a route of the contract, even if it did not arrive over HTTP.
 import type { Clock } from '../../base/clock.ts'
+import type { RequestTrace } from '../../base/request-trace.ts'
+import type { Fault } from '../../contract/errors.ts'
+import type { SlowRequest } from '../../contract/node-routes.ts'
 import type { Route } from '../../contract/route.ts'
 import { ROUTES } from '../../contract/routes.ts'
 import type { RequestOrigin } from '../requests/audit-note.ts'
 import type { Caller } from '../requests/caller.ts'
 import type { AuditService } from './audit.ts'
 import type { OperationKind, OperationsService } from './operation-rates.ts'
-import type { DoneRequest, LoadHistory, LoadKind, SlowRequests } from './request-history.ts'
-import type { SlowCommands } from './slow-commands.ts'
+import type { LoadHistory, LoadKind } from './request-history.ts'
+import type { SlowCommands, SlowDetails } from './slow-commands.ts'
 
 interface RequestCountsParts {
   readonly clock: Clock
@@ -16,7 +19,18 @@ interface RequestCountsParts {
   readonly load: LoadHistory
   readonly operations: OperationsService
   readonly slowCommands: SlowCommands
-  readonly slowRequests: SlowRequests
+}
+
+/** A request over either protocol, once it has its answer. */
+interface DoneRequest extends Pick<SlowRequest, 'error' | 'requestId' | 'status'> {
+  readonly caller: Caller | null
+  readonly fault: Fault
+  /** Without the time in which it has blocked, or waited for its client. */
+  readonly durationMs: number
+  /** The part of that which its tenant has not caused. Null if it does not count for the tenant's latency. */
+  readonly clusterMs: number | null
+  readonly slow?: SlowDetails | undefined
+  readonly trace: Pick<RequestTrace, 'phasesMs'> | null
 }
 
 const SYSTEM_ROUTES = /^(ping|limits|admin\.(api\.delete|limits|insight|metrics)(\..+)?)$/
@@ -24,7 +38,7 @@ const SYSTEM_ROUTES = /^(ping|limits|admin\.(api\.delete|limits|insight|metrics)
 const RULES = new Map(ROUTES.map((route) => [route, { operation: operationKindOf(route), load: loadKindOf(route) }]))
 
 export function createRequestCounts(parts: RequestCountsParts) {
-  const { audit, clock, load, operations, slowCommands, slowRequests } = parts
+  const { audit, clock, load, operations, slowCommands } = parts
   return {
     tenantTraffic: operations.traffic,
 
@@ -41,14 +55,16 @@ export function createRequestCounts(parts: RequestCountsParts) {
 
     /** Counts a request that has been answered, or `count` similar ones, and remembers it if it was slow. */
     done(route: Route, request: DoneRequest, count = 1): void {
-      const { caller, durationMs, fault, slow } = request
+      const { caller, clusterMs, durationMs, fault, slow } = request
       const kind = RULES.get(route)?.load ?? null
-      if (kind !== null) load.count(kind, durationMs, fault === 'cluster', count)
-      if (slow === undefined) return
-      const isOfData = kind === 'reads' || kind === 'writes'
-      if (isOfData) slowRequests.note(slow.isRoute ? slow.fullName : slow.fullName.toUpperCase(), request)
-      const isListed = !slow.isRoute || (isOfData && !slow.isUnlisted)
-      if (isListed && caller) slowCommands.add(caller.tenantId, { ...slow, durationMs, timeMs: clock.nowMs() }, count)
+      if (kind === null) return
+      load.count(kind, durationMs, fault === 'cluster', count)
+      if (caller !== null && clusterMs !== null)
+        operations.traffic.countLatency(caller.tenantId, durationMs, clusterMs, count)
+      if (slow === undefined || kind === 'other') return
+      const { error, requestId, status, trace } = request
+      const outcome = { error, requestId, status, durationMs, phasesMs: trace?.phasesMs() ?? {} }
+      slowCommands.add({ ...slow, ...outcome, tenantId: caller?.tenantId ?? null, timeMs: clock.nowMs() }, count)
     },
   }
 }

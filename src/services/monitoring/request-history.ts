@@ -1,14 +1,7 @@
-// What a node records about its requests of the last hour: how many there were, how long they took, and which were the slowest.
+// How many requests a node has served in the last hour, and how long they took.
 import type { Clock } from '../../base/clock.ts'
-import type { Fault } from '../../contract/errors.ts'
-import type { RequestTrace } from '../../base/request-trace.ts'
 import { LOAD_KEPT_MS, LOAD_STEP_MS } from '../../contract/limits.ts'
-import { slownessOf } from '../../contract/node-routes.ts'
-import type { Load, SlowRequest } from '../../contract/node-routes.ts'
-import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
-import type { StateReader } from '../../state/state-reader.ts'
-import type { Caller } from '../requests/caller.ts'
-import type { NotedCommand } from './slow-commands.ts'
+import type { Load } from '../../contract/node-routes.ts'
 
 const LOAD_KINDS = ['reads', 'writes', 'other'] as const
 export type LoadKind = (typeof LOAD_KINDS)[number]
@@ -103,74 +96,3 @@ export class LoadHistory {
     return { requests, errors: this.#counts[start + BUCKETS] ?? 0, p50Ms: quantileMs(0.5), p99Ms: quantileMs(0.99) }
   }
 }
-
-/** The slowest requests that a node remembers: how many, and how long a request must take to be one of them. */
-const SLOW_REQUESTS_MAX = 50
-export const SLOW_REQUEST_MS_MIN = 100
-const CHECK_INTERVAL_MS = 1_000
-
-/** With `isUnlisted`, the tenant does not see it. */
-export type SlowDetails = Omit<NotedCommand, 'durationMs' | 'id' | 'timeMs'> & { readonly isUnlisted?: boolean }
-
-/** A request over either protocol, once it has its answer. */
-export interface DoneRequest extends Pick<SlowRequest, 'status' | 'error' | 'requestId' | 'durationMs'> {
-  readonly caller: Caller | null
-  readonly fault?: Fault
-  readonly slow?: SlowDetails | undefined
-  readonly trace: Pick<RequestTrace, 'phasesMs'> | null
-}
-
-/** Has enough detail to see why a request was slow, but no values or tokens. */
-export class SlowRequests {
-  readonly #clock: Clock
-  readonly #reader: Pick<StateReader, 'tenant'>
-  #slowest: readonly SlowRequest[] = []
-  /** When old requests were last removed, in monotonic time. */
-  #checkedMs = 0
-
-  constructor(deps: { readonly clock: Clock; readonly reader: Pick<StateReader, 'tenant'> }) {
-    this.#clock = deps.clock
-    this.#reader = deps.reader
-  }
-
-  note(route: string, done: DoneRequest): void {
-    if (done.durationMs < SLOW_REQUEST_MS_MIN) return
-    const { caller, durationMs, fault: _fault, slow, trace, ...request } = done
-    const { key, keyEncoding, script } = slow ?? {}
-    // For a route, that time is only a guess. Browsing in the console must not hide a slow script.
-    const runningMs = slow?.isRoute ? 0 : (slow?.runningMs ?? 0)
-    // Under overload, all requests are slow.
-    const last = this.#slowest[SLOW_REQUESTS_MAX - 1]
-    const isTooFast = last !== undefined && slownessOf({ durationMs, runningMs }) <= slownessOf(last)
-    if (isTooFast && this.#clock.monotonicMs() < this.#checkedMs + CHECK_INTERVAL_MS) return
-    this.#checkedMs = this.#clock.monotonicMs()
-    const noted = {
-      ...request,
-      route,
-      ...(key !== undefined && { key, keyEncoding }),
-      ...(script !== undefined && { script }),
-      time: new Date(this.#clock.nowMs() - durationMs).toISOString(),
-      entity: this.#nameOf(caller),
-      durationMs: rounded(durationMs),
-      ...(runningMs > 0 && { runningMs: rounded(runningMs) }),
-      phasesMs: Object.fromEntries(Object.entries(trace?.phasesMs() ?? {}).map(([name, ms]) => [name, rounded(ms)])),
-    }
-    this.#slowest = [...this.slowest, noted]
-      .toSorted((one, other) => slownessOf(other) - slownessOf(one))
-      .slice(0, SLOW_REQUESTS_MAX)
-  }
-
-  /** The slowest first. */
-  get slowest(): readonly SlowRequest[] {
-    const oldest = new Date(this.#clock.nowMs() - LOAD_KEPT_MS).toISOString()
-    return this.#slowest.filter(({ time }) => time > oldest)
-  }
-
-  #nameOf(caller: Caller | null): string | null {
-    if (caller === null) return null
-    const isRoot = caller.kind === 'root' && caller.tenantId === ROOT_TENANT_ID
-    return isRoot ? caller.kind : (this.#reader.tenant(caller.tenantId)?.name ?? null)
-  }
-}
-
-const rounded = (durationMs: number): number => Math.round(durationMs * 10) / 10

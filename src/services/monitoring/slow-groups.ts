@@ -1,5 +1,5 @@
 // Adds up the slow commands that have the same script or name, and ranks the causes before those that have only waited.
-import { CAUSE_RUNNING_MS_MIN } from '../../contract/limits.ts'
+import { CAUSE_RUNNING_MS_MIN, LOAD_KEPT_MS } from '../../contract/limits.ts'
 import type { SlowGroup } from '../../contract/insight-routes.ts'
 
 /** Otherwise, a spike of last week would hide what is slow now. */
@@ -41,14 +41,16 @@ export function merged<Example extends Timed>(one: Group<Example>, other: Group<
 }
 
 /**
- * Recent groups come first. One long run holds up more than many brief ones, so it leads. If nothing has run for long, the longest wait
- * leads, because the disk or another node may be slow.
+ * Recent groups come first, and then those of the last hour. One long run holds up more than many brief ones, so it leads. If nothing has
+ * run for long, the longest wait leads, because the disk or another node may be slow.
  */
 export function causesFirst<Example extends Timed>(groups: readonly Group<Example>[], nowMs: number): Group<Example>[] {
   const ifCause = (runningMs: number): number => (isCause(runningMs) ? runningMs : 0)
+  const ageOf = ({ example }: Group<Example>): number =>
+    isRecent(example, nowMs) ? 0 : example.timeMs > nowMs - LOAD_KEPT_MS ? 1 : 2
   return groups.toSorted(
     (one, other) =>
-      Number(isRecent(other.example, nowMs)) - Number(isRecent(one.example, nowMs)) ||
+      ageOf(one) - ageOf(other) ||
       ifCause(other.longestRunningMs) - ifCause(one.longestRunningMs) ||
       ifCause(other.totalRunningMs) - ifCause(one.totalRunningMs) ||
       other.longestWaitingMs - one.longestWaitingMs,

@@ -10,6 +10,7 @@ import { INSIC, PROGRAM_ENVIRONMENT, ROOT } from '../../support/programs.ts'
 import { sourceOf } from '../../support/released-source.ts'
 import { HAS_ALL_CASES } from '../../support/run-count.ts'
 import { openTerminal } from '../../support/terminal.ts'
+import { slowCommand } from '../../support/slow-command.ts'
 import { run } from '../../unit/cli/run.ts'
 
 const LATEST = (await readFile(path.join(ROOT, '.ci/latest-release'), 'utf8')).trim()
@@ -59,8 +60,8 @@ async function outputsOf(lines: readonly string[], insic: Insic) {
   }
   const outputs = []
   for (const line of lines) {
-    traffic.slow.reset(tenantId)
-    for (const at of [0, 1, 2, 3]) traffic.slow.add(tenantId, { ...SLOW, key: `order:${at}`, durationMs: 200 + at })
+    traffic.slow.reset(tenantId, 0)
+    for (const at of [0, 1, 2, 3]) traffic.slow.add(slowCommand(tenantId, { ...SLOW, key: `order:${at}`, durationMs: 200 + at }))
     const words = line.split(' ').map((word) => ({ KEY: key, FILE: import.meta.filename })[word] ?? word)
     const { code, stdout } = await insic(words, line.startsWith('--root') ? asRoot : environment)
     outputs.push({ line, code, stdout: stdout.replace(/insi_\S+/, 'KEY') })

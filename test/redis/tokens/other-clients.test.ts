@@ -4,6 +4,7 @@ import type { RedisClient, Reply } from '../../support/connections/redis-client.
 import { eventually } from '../../support/eventually.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
 import { useSteadyTime } from '../../support/steady-time.ts'
+import { slowCommand } from '../../support/slow-command.ts'
 
 useSteadyTime()
 
@@ -120,15 +121,10 @@ test('a token can only reach the connections of the same token', async () => {
 
 test('a restricted key does not see who has sent a slow command, or its key', async () => {
   const { tenantId } = await node.http.services.authenticator.authenticate(ownerKey)
-  const slow = {
-    timeMs: 0,
-    durationMs: 100,
-    runningMs: 0,
-    fullName: 'get',
-    address: '127.0.0.1',
+  const slow = {    address: '127.0.0.1',
     clientName: 'backend',
   }
-  node.http.services.traffic.slow.add(tenantId, { ...slow, key: 'b' })
+  node.http.services.traffic.slow.add(slowCommand(tenantId, { ...slow, key: 'b', db: 0, space: 'value' }))
   const manager = await node.connect(await restricted({ permissions: ['read', 'manage'], key_prefixes: ['a'] }))
 
   expect(await owner.line('SLOWLOG GET')).toEqual([[0, 0, 100_000, ['GET', 'b'], '127.0.0.1', 'backend']])

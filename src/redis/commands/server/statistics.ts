@@ -1,8 +1,8 @@
 // Shows a tenant the statistics of its commands, in Valkey's formats.
-import { mayReadEverything, requireAccess, requireTenantManager } from '../../../services/access/grants.ts'
+import { requireAccess, requireTenantManager } from '../../../services/access/grants.ts'
 import type { NotedCommand } from '../../../services/monitoring/slow-commands.ts'
 import { integerOf } from '../../protocol/arguments.ts'
-import { wordsOfCommand } from '../../session/activity.ts'
+import { visiblePartOf, wordsOfCommand } from '../../session/activity.ts'
 import { clientsOf } from '../../session/all-clients.ts'
 import type { Figures } from '../../session/command-stats.ts'
 import type { RedisConnection } from '../../session/connection.ts'
@@ -48,11 +48,11 @@ export const SLOWLOG: Command = family({
     const shown = (await slowOf(connection)).slice(0, count === -1 ? undefined : count)
     const { caller, out } = connection
     out.array(shown.length)
-    for (const one of shown) {
+    for (const one of shown.map((whole) => visiblePartOf(whole, caller))) {
       const { address, clientName, durationMs, id, timeMs } = one
       out.array(6)
       for (const number of [id, Math.floor(timeMs / 1_000), microsOf(durationMs)]) out.integer(number)
-      out.list([...wordsOfCommand(one), ...(mayReadEverything(caller) ? subjectWordsOf(one) : [])])
+      out.list([...wordsOfCommand(one), ...subjectWordsOf(one)])
       // As in CLIENT LIST, a restricted key does not see other clients.
       for (const text of [address, clientName]) out.bytes(caller.grants.length === 0 ? text : '')
     }

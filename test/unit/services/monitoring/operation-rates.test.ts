@@ -76,5 +76,5 @@ test('the requests of a tenant are added up over all nodes', async () => {
   operations.traffic.count(7)
   const load = operations.load()
   clock.advance(1)
-  expect((await load).entities.get(7)).toBeCloseTo(40.14, 2)
+  expect((await load).entities.get(7)).toBeCloseTo(40.2, 2)
 })

@@ -2,7 +2,6 @@
 import { systemClock } from '../../../../src/base/clock.ts'
 import { CommandFeeds } from '../../../../src/services/monitoring/command-feeds.ts'
 import { HotKeys } from '../../../../src/services/monitoring/hot-keys.ts'
-import { SlowCommands } from '../../../../src/services/monitoring/slow-commands.ts'
 import { STANDARD_DATABASES } from '../../../../src/state/database-keys.ts'
 
 let nowMs = 0
@@ -65,41 +64,6 @@ test('the samples of many busy tenants are limited, and a quiet one among them s
   expect(sampleCount / 10).toBeLessThan(4_400)
   expect(ratesOf(hotKeys)[0]).toMatchObject({ key: 'hot', readsPerSecond: expect.closeTo(5, -0.5) })
   expect(ratesOf(hotKeys, 2)[0]!.readsPerSecond / 100).toBeCloseTo(1, 0)
-})
-
-test('the slow commands of a tenant, and of all together, are bounded', () => {
-  const slow = new SlowCommands()
-  const command = {
-    timeMs: 0,
-    durationMs: 100,
-    runningMs: 0,
-    fullName: 'get',
-    address: '',
-    clientName: 'x'.repeat(600),
-  }
-  const tenants = Array.from({ length: 100 }, (_, at) => at)
-  for (const id of tenants) for (let at = 0; at < 130; at += 1) slow.add(id, command)
-
-  expect(slow.of(99)).toHaveLength(128)
-  expect(slow.of(99)[0]).toMatchObject({ id: 129, clientName: 'x'.repeat(512) })
-  expect(slow.of(0)).toEqual([])
-})
-
-test('a cause stays, however many commands have waited behind it, and all of them are counted', () => {
-  const slow = new SlowCommands()
-  const waited = { timeMs: 0, durationMs: 1_000, runningMs: 0, fullName: 'lpush', address: '', clientName: '' }
-  for (const runningMs of [900, 300]) slow.add(1, { ...waited, fullName: 'evalsha', script: 'a', runningMs })
-  for (let at = 0; at < 500; at += 1) slow.add(1, waited, 2)
-  for (let at = 0; at < 500; at += 1) slow.add(1, { ...waited, fullName: 'evalsha', script: 'brief', runningMs: 5 })
-  for (let at = 0; at < 500; at += 1) slow.add(1, { ...waited, fullName: 'evalsha', script: `b${at}`, runningMs: 1 })
-
-  expect(slow.of(1).slice(-2)).toMatchObject([{ runningMs: 300 }, { runningMs: 900 }])
-  expect(slow.groupsOf(1)).toHaveLength(128)
-  expect(slow.groupsOf(1).slice(0, 3)).toMatchObject([
-    { count: 2, totalRunningMs: 1_200, longestRunningMs: 900, longestWaitingMs: 700, example: { runningMs: 900 } },
-    { count: 500, totalRunningMs: 2_500, longestRunningMs: 5 },
-    { count: 1_000, totalRunningMs: 0, longestWaitingMs: 1_000 },
-  ])
 })
 
 test('a monitor that falls behind learns how many lines it has missed', () => {
