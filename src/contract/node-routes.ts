@@ -178,7 +178,7 @@ export type NodeRequests = ValueOf<typeof NODE_REQUESTS>
 export const REQUESTS = route('node', VIEWER, {
   name: 'admin.requests',
   path: '/admin/requests',
-  output: object({ nodes: listOf(NODE_REQUESTS) }),
+  output: object({ nodes: listOf(NODE_REQUESTS), silentNodes: optional(listOf(string('node2'))) }),
   meaning:
     'What each node has served within the last hour, or since it started. `load` has an item for every 10 s, with the number of requests, ' +
     'how many failed with a 5xx, and how long the median and the slowest 1% took. It covers the routes of the public listener except ' +
@@ -187,7 +187,7 @@ export const REQUESTS = route('node', VIEWER, {
     `${RUNNING_WEIGHT} times for the order. ` +
     'For writes, it also has how long each part took (see [Find out why a request is slow](API-REFERENCE.md#find-out-why-a-request-is-slow)). ' +
     '`refused` counts what a quota, a limit or a missing permission has refused. The `route` of a Redis command is its name. ' +
-    '`cpu_cores` is how many processor cores the node has used since it was last asked. Nodes that do not respond are left out.',
+    '`cpu_cores` is how many processor cores the node has used since it was last asked. `silent_nodes` did not answer, and are left out.',
 })
 
 const SESSION = '/console/session'

@@ -1,11 +1,11 @@
 // What operators see of Redis clients.
 import { LimitError } from '../../src/base/errors.ts'
 import { insiError } from '../../src/contract/errors.ts'
+import { SLOW_REQUEST_MS_MIN } from '../../src/contract/limits.ts'
 import { Attempt } from '../../src/executor/attempt.ts'
 import { reportOfStopped } from '../../src/executor/command-reports.ts'
 import { Executor } from '../../src/executor/executor.ts'
 import { SourceFailed } from '../../src/services/files/content-exchange.ts'
-import { SLOW_REQUEST_MS_MIN } from '../../src/contract/limits.ts'
 import { replaceMethod } from '../sim/replace-method.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
@@ -310,7 +310,7 @@ test('slow commands have a request ID and phases, and all phases from the second
   slowDownWrites()
   await client.line('SET a 1')
   await client.line('SET a 2')
-  const ofRoot = async () => (await services.requestsOfAll()).flatMap((one) => one.slowest)
+  const ofRoot = async () => (await services.requestsOfAll()).nodes.flatMap((one) => one.slowest)
   const slowest = (await ofRoot()).toSorted((one, other) => one.requestId.localeCompare(other.requestId))
   expect(slowest.map(({ phasesMs }) => Object.keys(phasesMs))).toEqual([
     ['limiter', 'write'],

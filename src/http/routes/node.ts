@@ -69,8 +69,8 @@ export function nodeHandlers(deps: HttpDeps): Handlers {
       return caller.isUnconfirmed ? publicOverviewOf(overview) : overview
     }),
     ...routeHandler(REQUESTS, async (_input, { caller }) => {
-      const nodes = await services.requestsOfAll()
-      return { nodes: caller.kind === 'root' ? nodes : nodes.map(withoutKeys) }
+      const { nodes, silentNodes } = await services.requestsOfAll()
+      return { nodes: caller.kind === 'root' ? nodes : nodes.map(withoutKeys), silentNodes }
     }),
     welcome: (ctx) => sendText(ctx, 200, WELCOME),
     'openapi.public': openApiHandler('public', version),

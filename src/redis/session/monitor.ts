@@ -4,10 +4,11 @@ import { MONITORS_MAX, MONITORS_PER_TENANT_MAX } from '../../contract/limits.ts'
 import { mayReadEverything, requireEverything } from '../../services/access/grants.ts'
 import { monitorLine, withoutArguments } from '../../services/monitoring/command-feeds.ts'
 import type { Content, FeedLine, FeedPage, FeedPosition } from '../../services/monitoring/command-feeds.ts'
+import { nodeAt } from '../../services/monitoring/node-reports.ts'
 import type { Caller } from '../../services/requests/caller.ts'
 import { RedisError } from '../protocol/errors.ts'
 import { maySeeScripts } from './activity.ts'
-import { clientsOf, nodeAt } from './all-clients.ts'
+import { clientsOf } from './all-clients.ts'
 import type { RedisConnection } from './connection.ts'
 
 const POLL_MS = 100

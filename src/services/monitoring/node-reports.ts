@@ -1,9 +1,10 @@
 // Lets any node show data that only the other nodes have, such as their load. Reports are sent as JSON in the API's format.
+import { formatAddress } from '../../base/address.ts'
+import type { Config } from '../../config/config.ts'
 import { NODE_PROBLEMS, NODE_REQUESTS } from '../../contract/node-routes.ts'
 import type { NodeProblems, NodeRequests, Protection } from '../../contract/node-routes.ts'
 import type { Shape } from '../../contract/shape.ts'
 import { askOtherNodes } from '../../peers/json-questions.ts'
-import type { PeerChannel } from '../../peers/replicator.ts'
 import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
 import type { TenantId } from '../../state/commands/commands.ts'
 import type { Parts } from '../parts.ts'
@@ -35,14 +36,14 @@ export function createReports(deps: ReportsDeps) {
     tenantId === ROOT_TENANT_ID ? 'root' : (deps.reader.tenant(tenantId)?.name ?? null)
   const cachedQueues = new CachedQueues(deps)
   const refusals = new Refusals(deps, load)
-  const requestsOfAll = reportsOfAll(replicator.channel, 'requests', NODE_REQUESTS, async () => ({
+  const requestsOfAll = reportsOfAll(deps, 'requests', NODE_REQUESTS, async () => ({
     nodeId: replicator.status().nodeId,
     version,
     ...(await machineLoad()),
     load: load.steps(),
     slowest: deps.slowCommands.slowest(clock.nowMs(), nameOf),
   }))
-  const problemsOfAll = reportsOfAll(replicator.channel, 'problems', NODE_PROBLEMS, async () => ({
+  const problemsOfAll = reportsOfAll(deps, 'problems', NODE_PROBLEMS, async () => ({
     nodeId: replicator.status().nodeId,
     problems: [
       ...health.problems(),
@@ -59,21 +60,29 @@ export function createReports(deps: ReportsDeps) {
     /** Must be notified of each request. */
     load,
     requestsOfAll,
-    problemsOfAll,
+    problemsOfAll: async () => (await problemsOfAll()).nodes,
   }
 }
 
-/** Returns a function that collects the reports of all nodes. Nodes that do not respond in time are left out. */
+/** The name of the node with this Raft address, or else the address. */
+export const nodeAt = ({ config }: { readonly config: Pick<Config, 'nodes'> }, address: string): string =>
+  Object.entries(config.nodes).find(([, { raftAdvertise }]) => formatAddress(raftAdvertise) === address)?.[0] ?? address
+
+/** Returns a function that collects the reports of all nodes, and names those that do not respond in time. */
 function reportsOfAll<Report extends { readonly nodeId: string }>(
-  channel: PeerChannel,
+  deps: ReportsDeps,
   type: 'requests' | 'problems',
   shape: Shape<Report>,
   own: () => Promise<Report>,
-): () => Promise<readonly Report[]> {
+) {
+  const { channel } = deps.replicator
   channel.respond(type, async () => ({ type, json: JSON.stringify(shape.toWire(await own())) }))
   return async () => {
     const others = askOtherNodes(channel, { request: { type }, shape, waitMs: REPORT_WAIT_MS })
     const reports = [await own(), ...(await others).flatMap(({ answer }) => answer ?? [])]
-    return reports.toSorted((one, other) => one.nodeId.localeCompare(other.nodeId, 'en', { numeric: true }))
+    return {
+      nodes: reports.toSorted((one, other) => one.nodeId.localeCompare(other.nodeId, 'en', { numeric: true })),
+      silentNodes: (await others).flatMap(({ address, answer }) => (answer === undefined ? nodeAt(deps, address) : [])),
+    }
   }
 }

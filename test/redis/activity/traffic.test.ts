@@ -96,7 +96,7 @@ test('slow commands and requests are in one list, with their key and script, but
   ])
   expect(await truncatedHeaderOf('slow?limit=1')).toBe('true')
   expect(await truncatedHeaderOf('slow?limit=50')).toBeUndefined()
-  const ofRoot = (await node.http.services.requestsOfAll())[0]?.slowest
+  const ofRoot = (await node.http.services.requestsOfAll()).nodes[0]?.slowest
   expect(ofRoot).toContainEqual(expect.objectContaining({ route: 'EVALSHA', key: 'jobs', script: sha }))
   expect(JSON.stringify([commands, ofRoot])).not.toContain('confidential')
   expect((await reader.activity.slow()).commands).toContainEqual(

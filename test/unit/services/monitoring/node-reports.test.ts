@@ -7,7 +7,7 @@ import { unwatched } from '../../../support/nodes/unwatched.ts'
 
 const LOAD = [{ time: '2026-01-02T03:04:00.000Z' }]
 
-test('nodes are sorted, and those that do not respond or have a different release are left out', async () => {
+test('nodes are sorted, and those that do not respond or have a different release are named', async () => {
   const { clock, replicator, services, state } = await serviceNode()
   const reports: Readonly<Record<string, object | null>> = {
     a: { node_id: 'node10', version: '1.3.0', load: LOAD, slowest: [], more: 1 },
@@ -31,10 +31,12 @@ test('nodes are sorted, and those that do not respond or have a different releas
     clock,
     reader: state.reader,
     health: services.health,
-    ...({} as Omit<LimitFacts, 'quotas'>),
+    ...({ config: { nodes: {} } } as Omit<LimitFacts, 'quotas'>),
+    slowCommands: services.traffic.slow,
     replicator: { channel, status: () => replicator.status() } as never,
   })
-  const found = await requestsOfAll()
+  const { nodes: found, silentNodes } = await requestsOfAll()
+  expect(silentNodes).toEqual(['b', 'c'])
   expect(found.map(({ nodeId }) => nodeId)).toEqual(['node0', 'node2', 'node10'])
   expect(found.map(({ version }) => version)).toEqual(['1.2.3', '1.2.3', '1.3.0'])
 })
