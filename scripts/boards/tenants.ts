@@ -195,7 +195,11 @@ const LATENCY: readonly Panel[] = [
   graph(
     8,
     'Latency, slowest 1%',
-    { description: 'The ten slowest tenants. Blocking, streams, files and ranges of keys do not count.', unit: 's', min: 0 },
+    {
+      description: 'The ten slowest tenants. Blocking, streams, files and ranges of keys do not count.',
+      unit: 's',
+      min: 0,
+    },
     [latencyAt(0.99), '{{name}}'],
   ),
   graph(

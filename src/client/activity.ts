@@ -2,6 +2,8 @@
 import { COLLECTIONS, TRAFFIC } from '../contract/insight-routes.ts'
 import type { LongCollection } from '../contract/insight-routes.ts'
 import type { OutputOf } from '../contract/route.ts'
+import { SLOW_REQUEST_MS_MIN } from '../contract/limits.ts'
+import type { Latency } from '../contract/report-route.ts'
 import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
@@ -78,4 +80,20 @@ function weightOf(one: LongCollection): number {
 /** First those that grow or lag, then those that only have a backlog. The others keep their order. */
 export function backedUpFirst(collections: readonly LongCollection[]): LongCollection[] {
   return collections.toSorted((one, other) => urgencyOf(other) - urgencyOf(one) || weightOf(other) - weightOf(one))
+}
+
+/** For people: the rows of a table with the total, the tenant's part and the cluster's, and what follows from them. */
+export function describeLatency({ p50, p99, requests }: Latency) {
+  if (p50 === null || p99 === null) return { rows: [], verdict: 'No requests were answered in the last few minutes.' }
+  const rows = Object.entries({ Median: p50, 'Slowest 1%': p99 }).map(([title, { clusterMs, durationMs, ownMs }]) => [
+    title,
+    ...[durationMs, ownMs, clusterMs].map((ms) => `${(ms < 10 ? ms : Math.round(ms)).toLocaleString('en-US')} ms`),
+  ])
+  const counted = `Requests in the last few minutes: ${requests.toLocaleString('en-US')}.`
+  if (p99.durationMs < SLOW_REQUEST_MS_MIN) return { rows, verdict: counted }
+  const cause =
+    p99.ownMs > p99.clusterMs
+      ? "this tenant's own scripts, queued requests or rate limits"
+      : 'the cluster. If that continues, tell its operator'
+  return { rows, verdict: `${counted} The slowest ones mostly waited for ${cause}.` }
 }

@@ -266,7 +266,7 @@ const SLOW_COMMAND = object({
 export type SlowCommand = ValueOf<typeof SLOW_COMMAND>
 
 /** The slow commands with the same script, or else with the same name. */
-const SLOW_GROUP = object({
+export const SLOW_GROUP = object({
   count: count(3),
   totalRunningMs: quantity,
   longestRunningMs: quantity,
@@ -276,18 +276,6 @@ const SLOW_GROUP = object({
   example: SLOW_COMMAND,
 })
 export type SlowGroup = ValueOf<typeof SLOW_GROUP>
-
-/** How long a request took, and who caused that. */
-const QUANTILE = object({
-  durationMs: quantity,
-  /** For the tenant's scripts, large commands, queued requests and rate limits. */
-  ownMs: quantity,
-  /** For disks, the network, the leader and the load of others. */
-  clusterMs: quantity,
-})
-/** The quantiles are null if there were no requests. */
-const LATENCY = object({ requests: count(1200), p50: nullable(QUANTILE), p99: nullable(QUANTILE) })
-export type Latency = ValueOf<typeof LATENCY>
 
 const HOT_KEY = object({
   key: string('user:7'),

@@ -359,6 +359,8 @@ export const LATENCY_BUCKETS_MS = [0.5, 1, 2.5, 5, 10, 20, 40, 70, 125, 250, 500
 export const SLOW_REQUEST_MS_MIN = 100
 /** Slow commands that a node remembers for each tenant. */
 export const SLOW_COMMANDS_MAX = 128
+/** Groups of them in a tenant's report. */
+export const REPORTED_SLOW_GROUPS_MAX = 10
 /** A slow command that ran for this long counts as a cause of the delay. The others mainly waited. */
 export const CAUSE_RUNNING_MS_MIN = 50
 /** A node begins each kind of report for a tenant at most this often. They do not count toward its rate limit. */

@@ -1,5 +1,7 @@
-// The route with which a tenant looks after itself: how much of its quotas is left, and why its requests are refused. Included in routes.ts.
-import { RATE_USAGE_MS } from './limits.ts'
+// The route with which a tenant looks after itself: how much of its quotas is left, and why its requests are refused or slow.
+// Included in routes.ts.
+import { SLOW_GROUP } from './insight-routes.ts'
+import { LATENCY_PERIOD_MS, RATE_USAGE_MS, REPORTED_SLOW_GROUPS_MAX } from './limits.ts'
 import { optionalField, route } from './route.ts'
 import { choice, count, integer, listOf, nullable, object, optional, quantity, string, time } from './shape.ts'
 import type { ValueOf } from './shape.ts'
@@ -32,6 +34,18 @@ const REFUSAL = object({
 })
 export type Refusal = ValueOf<typeof REFUSAL>
 
+/** How long a request took, and who caused that. */
+const QUANTILE = object({
+  durationMs: quantity,
+  /** For the tenant's scripts, large commands, queued requests and rate limits. */
+  ownMs: quantity,
+  /** For disks, the network, the leader and the load of others. */
+  clusterMs: quantity,
+})
+/** The quantiles are null if there were no requests. */
+const LATENCY = object({ requests: count(1200), p50: nullable(QUANTILE), p99: nullable(QUANTILE) })
+export type Latency = ValueOf<typeof LATENCY>
+
 /** The sums of all nodes that have answered. */
 const REPORT = object({
   /** What counts toward each rate limit. */
@@ -41,6 +55,9 @@ const REPORT = object({
     /** Null unless the API key in the request has its own limit. */
     key: nullable(object({ requestsPerSecond: quantity, limit: integer(10) })),
   }),
+  latency: LATENCY,
+  /** The likely cause first. */
+  slow: listOf(SLOW_GROUP),
   /** The latest first. */
   refusals: listOf(REFUSAL),
   /** The refusals are counted from this time. */
@@ -63,6 +80,8 @@ export const OWN_LIMITS = route('read', TENANT_ROUTE, {
   meaning:
     "Returns the usage and limits of the caller's tenant. If a limit is absent, there is no limit. " +
     `\`report\` has the requests per second in the last ${RATE_USAGE_MS / 1000} seconds, and the refusals of about the last hour, from \`since\`. ` +
+    `Its \`latency\` covers the last ${LATENCY_PERIOD_MS / 60_000} to ${LATENCY_PERIOD_MS / 30_000} minutes, and [says who has caused it](ON-CALL.md#is-it-me-or-the-cluster). ` +
+    `\`slow\` has the first ${REPORTED_SLOW_GROUPS_MAX} \`groups\` of \`activity/slow\`, without what the caller may not read. ` +
     'It lacks `silent_nodes`, and the earlier refusals of `partial_nodes`. ' +
     'Every API key and ServiceAccount can call this, even at a quota or a rate limit. Signed tokens are refused.',
 })

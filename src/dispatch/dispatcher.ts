@@ -284,7 +284,10 @@ export class Dispatcher implements Dispatching {
     if (!isResumed && connection.out.sizeBytes <= REPLY_BYTES_AT_ONCE) return wait()
     return connection
       .flush()
-      .then(() => (this.#meter.onWake(), connection.nextTurn()))
+      .then(() => {
+        if (connection.hasWaited) this.#meter.onWake()
+        return connection.nextTurn()
+      })
       .then(wait)
   }
 

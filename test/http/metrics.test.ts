@@ -146,12 +146,16 @@ test('a tenant that floods the node is listed first, although it stores nothing'
 test('the latency of tenants has a bounded number of series, and those of a deleted tenant end', async () => {
   const node = await HttpNode.start({ config: SHOW_TENANTS })
   node.metrics.readFrom(metricsSourcesOf(node))
-  const { authenticator, operations } = node.services
+  const { authenticator, operations, purgeDriver } = node.services
+  purgeDriver.start()
   const tokens = await Promise.all([1, 2, 3, 4].map((at) => node.createKey(`tenant ${at}`)))
   const callers = await Promise.all(tokens.map(async (token) => authenticator.authenticate(token)))
   // Those that no longer exist were the slowest.
   const gone = Array.from({ length: 10_000 }, (_, at) => [1_000 + at, 9_000] as const)
-  for (const [tenantId, durationMs] of [...gone, ...callers.map((one, at) => [one.tenantId, 400 - at * 100] as const)]) {
+  for (const [tenantId, durationMs] of [
+    ...gone,
+    ...callers.map((one, at) => [one.tenantId, 400 - at * 100] as const),
+  ]) {
     operations.traffic.count(tenantId)
     operations.traffic.countLatency(tenantId, durationMs, 100, 1)
   }

@@ -322,9 +322,7 @@ test('slow commands have a request ID and phases, and all phases from the second
   }
   await services.limits.set(token, { diskBytes: 1 })
   await client.line('APPEND a more')
-  expect(await ofRoot()).toContainEqual(
-    expect.objectContaining({ route: 'APPEND', status: 400, error: 'OOM' }),
-  )
+  expect(await ofRoot()).toContainEqual(expect.objectContaining({ route: 'APPEND', status: 400, error: 'OOM' }))
   const entry = [2, expect.any(Number), expect.any(Number), ['APPEND', 'a'], expect.stringContaining('127.0.0.1'), '']
   expect(await (await node.connect()).line('SLOWLOG GET')).toEqual([])
   expect(await sendLines('SLOWLOG GET 1', 'SLOWLOG LEN', 'SLOWLOG RESET', 'SLOWLOG GET -1')).toEqual([

@@ -5,6 +5,7 @@ type Added = Parameters<SlowCommands['add']>[0]
 
 export const slowCommand = (tenantId: number, details: Partial<Added>): Added => ({
   tenantId,
+  entity: `tenant ${tenantId}`,
   timeMs: 0,
   durationMs: 100,
   runningMs: 0,

@@ -1,5 +1,6 @@
-// tenant limits --report: shows a tenant how much of its quotas is left, and why its requests are refused.
+// tenant limits --report: shows a tenant how much of its quotas is left, and why its requests are refused or slow.
 import { secondText } from '../../base/time-text.ts'
+import { describeLatency } from '../../client/activity.ts'
 import { sizeText } from '../../client/monitoring.ts'
 import { LimitsClient } from '../../client/tenants.ts'
 import { OWN_LIMITS } from '../../contract/report-route.ts'
@@ -8,11 +9,18 @@ import type { UsageAndLimits } from '../../contract/tenant-routes.ts'
 import { singleLine, tableLines } from '../columns.ts'
 import type { CommandContext } from '../command.ts'
 import type { Line } from '../output.ts'
+import { linesOf, silentLines, slowListOf } from './activity.ts'
 
 export async function showReport(context: CommandContext): Promise<void> {
   const found = await new LimitsClient(context.http()).report()
   const { report } = found
-  const sections = [quotaLines(found, report), refusalLines(report), gapLines(report)]
+  const sections = [
+    quotaLines(found, report),
+    refusalLines(report),
+    latencyLines(report),
+    linesOf(slowListOf(report.slow), context),
+    gapLines(report),
+  ]
   context.result(
     sections.flatMap((lines) => (lines.length === 0 ? [] : ['', ...lines])).slice(1),
     OWN_LIMITS.output.toWire(found),
@@ -56,11 +64,14 @@ function refusalLines({ refusals, since }: TenantReport): Line[] {
   ]
 }
 
+function latencyLines({ latency }: TenantReport): Line[] {
+  const { rows, verdict } = describeLatency(latency)
+  return [...(rows.length === 0 ? [] : tableLines(['LATENCY', 'TOTAL', 'TENANT', 'CLUSTER'], rows)), verdict]
+}
+
 function gapLines({ partialNodes, silentNodes }: TenantReport): Line[] {
   return [
     ...partialNodes.map(({ node, since }) => `${node} has only counted since ${utcText(since)}.`),
-    ...(silentNodes.length === 0
-      ? []
-      : [{ text: `Nodes that did not answer are missing: ${silentNodes.join(', ')}`, color: 'yellow' } as const]),
+    ...silentLines(silentNodes),
   ]
 }

@@ -86,7 +86,16 @@ export function observeRequests(deps: AppDeps): Middleware {
       const clusterMs = isTimed ? noteLatency(ctx, deps, nowMs - takenMs, nowMs) : null
       if (caller !== null) noteTraffic(ctx, deps, caller, route, nowMs)
       const slow = takenMs >= SLOW_REQUEST_MS_MIN ? describeSlow(ctx, deps, route, takenMs) : undefined
-      services.requestCounts.done(route, { status, fault, requestId, durationMs: takenMs, clusterMs, caller, trace, slow })
+      services.requestCounts.done(route, {
+        status,
+        fault,
+        requestId,
+        durationMs: takenMs,
+        clusterMs,
+        caller,
+        trace,
+        slow,
+      })
     }
     // A node that leaves fails this check on purpose.
     if (endpoint?.route.name !== 'ops.readyz' || services.leaving.state !== 'released')

@@ -1,8 +1,11 @@
-// Adds up what all nodes know about a tenant's rates and refusals.
+// Adds up what all nodes know about a tenant's rates, refusals and latency.
 import { timeText } from '../../base/time-text.ts'
+import { REPORTED_SLOW_GROUPS_MAX } from '../../contract/limits.ts'
 import type { Refusal, TenantReport } from '../../contract/report-route.ts'
 import { periodStartMs } from '../../services/monitoring/refusal-history.ts'
+import { latencyOf } from '../../services/monitoring/tenant-traffic.ts'
 import type { Caller } from '../../services/requests/caller.ts'
+import { slowGroupsOf } from './activity.ts'
 import { clientsOf } from './all-clients.ts'
 import type { ConnectionDeps } from './connection.ts'
 
@@ -14,14 +17,18 @@ export async function reportOf(deps: ConnectionDeps, caller: Caller): Promise<Te
   const rateOf = (name: 'data' | 'events' | 'key'): number =>
     Math.round(all.reduce((sum, { rates }) => sum + rates[name], 0) * 10) / 10
   const keyLimit = deps.reader.key(keyUuid)?.grant?.requestsPerSecond ?? null
+  const nowMs = deps.services.wallClock.nowMs()
+  const groups = answers.map(({ answer, node }) => ({ answer: answer.slowGroups, node }))
   return {
     rates: {
       dataRequestsPerSecond: rateOf('data'),
       eventRequestsPerSecond: rateOf('events'),
       key: keyLimit === null ? null : { requestsPerSecond: rateOf('key'), limit: keyLimit },
     },
+    latency: latencyOf(all.map(({ latencies }) => latencies)),
+    slow: slowGroupsOf(groups, { caller, limit: REPORTED_SLOW_GROUPS_MAX, nowMs }),
     refusals: addedUp(all.flatMap(({ refused }) => refused.refusals)),
-    since: timeText(periodStartMs(deps.services.wallClock.nowMs())),
+    since: timeText(periodStartMs(nowMs)),
     partialNodes: answers.flatMap(({ answer: { refused }, node }) =>
       refused.completeSinceMs === null ? [] : { node, since: timeText(refused.completeSinceMs) },
     ),

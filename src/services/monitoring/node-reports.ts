@@ -5,8 +5,6 @@ import { NODE_PROBLEMS, NODE_REQUESTS } from '../../contract/node-routes.ts'
 import type { NodeProblems, NodeRequests, Protection } from '../../contract/node-routes.ts'
 import type { Shape } from '../../contract/shape.ts'
 import { askOtherNodes } from '../../peers/json-questions.ts'
-import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
-import type { TenantId } from '../../state/commands/commands.ts'
 import type { Parts } from '../parts.ts'
 import { CachedQueues } from './cached-queues.ts'
 import type { HealthService } from './health.ts'
@@ -32,8 +30,6 @@ interface ReportsDeps extends RefusalsDeps, Parts<'replicator'> {
 export function createReports(deps: ReportsDeps) {
   const { clock, health, machineLoad, replicator, version } = deps
   const load = new LoadHistory(clock)
-  const nameOf = (tenantId: TenantId): string | null =>
-    tenantId === ROOT_TENANT_ID ? 'root' : (deps.reader.tenant(tenantId)?.name ?? null)
   const cachedQueues = new CachedQueues(deps)
   const refusals = new Refusals(deps, load)
   const requestsOfAll = reportsOfAll(deps, 'requests', NODE_REQUESTS, async () => ({
@@ -41,7 +37,7 @@ export function createReports(deps: ReportsDeps) {
     version,
     ...(await machineLoad()),
     load: load.steps(),
-    slowest: deps.slowCommands.slowest(clock.nowMs(), nameOf),
+    slowest: deps.slowCommands.slowest(clock.nowMs()),
   }))
   const problemsOfAll = reportsOfAll(deps, 'problems', NODE_PROBLEMS, async () => ({
     nodeId: replicator.status().nodeId,

@@ -118,7 +118,10 @@ export class OperationsService {
     return {
       type: 'operations',
       rates: OPERATION_KINDS.map((_kind, at) => this.#counts.perSecond(at, nowMs)),
-      entities: this.traffic.ranked('perSecond').slice(0, BUSIEST_MAX).map(({ amount, tenantId }) => ({ tenantId, perSecond: amount })),
+      entities: this.traffic
+        .ranked('perSecond')
+        .slice(0, BUSIEST_MAX)
+        .map(({ amount, tenantId }) => ({ tenantId, perSecond: amount })),
     }
   }
 

@@ -6,6 +6,8 @@ import type { Fault } from '../../contract/errors.ts'
 import type { SlowRequest } from '../../contract/node-routes.ts'
 import type { Route } from '../../contract/route.ts'
 import { ROUTES } from '../../contract/routes.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
+import type { StateReader } from '../../state/state-reader.ts'
 import type { RequestOrigin } from '../requests/audit-note.ts'
 import type { Caller } from '../requests/caller.ts'
 import type { AuditService } from './audit.ts'
@@ -18,6 +20,7 @@ interface RequestCountsParts {
   readonly audit: AuditService
   readonly load: LoadHistory
   readonly operations: OperationsService
+  readonly reader: Pick<StateReader, 'tenant'>
   readonly slowCommands: SlowCommands
 }
 
@@ -38,7 +41,7 @@ const SYSTEM_ROUTES = /^(ping|limits|admin\.(api\.delete|limits|insight|metrics)
 const RULES = new Map(ROUTES.map((route) => [route, { operation: operationKindOf(route), load: loadKindOf(route) }]))
 
 export function createRequestCounts(parts: RequestCountsParts) {
-  const { audit, clock, load, operations, slowCommands } = parts
+  const { audit, clock, load, operations, reader, slowCommands } = parts
   return {
     tenantTraffic: operations.traffic,
 
@@ -64,7 +67,9 @@ export function createRequestCounts(parts: RequestCountsParts) {
       if (slow === undefined || kind === 'other') return
       const { error, requestId, status, trace } = request
       const outcome = { error, requestId, status, durationMs, phasesMs: trace?.phasesMs() ?? {} }
-      slowCommands.add({ ...slow, ...outcome, tenantId: caller?.tenantId ?? null, timeMs: clock.nowMs() }, count)
+      const tenantId = caller?.tenantId ?? null
+      const entity = tenantId === ROOT_TENANT_ID ? 'root' : ((caller && reader.tenant(caller.tenantId)?.name) ?? null)
+      slowCommands.add({ ...slow, ...outcome, entity, tenantId, timeMs: clock.nowMs() }, count)
     },
   }
 }

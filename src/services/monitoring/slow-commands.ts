@@ -21,7 +21,7 @@ export interface Subject extends Partial<ReturnType<typeof shortKeyFields>> {
   readonly space?: Database['space']
   readonly db?: number
   /** The SHA-1 hash. */
-  readonly script?: string | undefined
+  readonly script?: string
   readonly scriptName?: string | undefined
 }
 
@@ -46,7 +46,7 @@ export interface NotedCommand extends SlowDetails {
   readonly durationMs: number
 }
 
-interface Entry extends NotedCommand, Pick<SlowRequest, 'error' | 'phasesMs' | 'requestId' | 'status'> {
+interface Entry extends NotedCommand, Pick<SlowRequest, 'entity' | 'error' | 'phasesMs' | 'requestId' | 'status'> {
   /** Null if the caller is unknown. */
   readonly tenantId: TenantId | null
 }
@@ -97,7 +97,7 @@ export class SlowCommands {
   }
 
   /** Those of all tenants in the last hour, the slowest first. */
-  slowest(nowMs: number, nameOf: (tenantId: TenantId) => string | null): SlowRequest[] {
+  slowest(nowMs: number): SlowRequest[] {
     const all = [...this.#owners.values()].flatMap(({ commands, groups }) => [
       ...new Set([...commands, ...groups.map(({ example }) => example)]),
     ])
@@ -107,8 +107,9 @@ export class SlowCommands {
       .map((entry) => ({ entry, durationMs: entry.durationMs, runningMs: entry.isRoute ? 0 : entry.runningMs }))
       .sort((one, other) => slownessOf(other) - slownessOf(one))
     return timed.slice(0, SLOWEST_MAX).map(({ durationMs, entry, runningMs }) => {
-      const { error, fullName, key, keyEncoding, phasesMs, requestId, script, status, tenantId } = entry
+      const { entity, error, fullName, key, keyEncoding, phasesMs, requestId, script, status } = entry
       return {
+        entity,
         error,
         key,
         keyEncoding,
@@ -117,7 +118,6 @@ export class SlowCommands {
         status,
         time: new Date(entry.timeMs - durationMs).toISOString(),
         route: entry.isRoute ? fullName : fullName.toUpperCase(),
-        entity: tenantId === null ? null : nameOf(tenantId),
         durationMs: rounded(durationMs),
         runningMs: rounded(runningMs) || undefined,
         phasesMs: Object.fromEntries(Object.entries(phasesMs).map(([name, ms]) => [name, rounded(ms)])),

@@ -1,8 +1,8 @@
 // How many requests this node gets from each tenant, how long they take, and which part of that time the tenant has caused itself.
 import type { Clock } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
-import type { Latency } from '../../contract/insight-routes.ts'
 import { LATENCY_BUCKETS_MS, LATENCY_PERIOD_MS } from '../../contract/limits.ts'
+import type { Latency } from '../../contract/report-route.ts'
 import type { TenantId } from '../../state/commands/commands.ts'
 import { RATE_ENTRIES_MAX } from '../admission/rates/accounts.ts'
 

@@ -66,6 +66,11 @@ test.each(['Redis', 'HTTP'])(
       expect(cause?.totalRunningMs).toBeGreaterThan(2 * (pushes?.totalRunningMs ?? Infinity))
       expect(pushes?.count).toBe(WAITER_COUNT)
       expect(pushes?.longestWaitingMs).toBeGreaterThan(pushes?.longestRunningMs ?? Infinity)
+      const elsewhere = connect(cluster.publicUrl(cluster.nodeIds.find((one) => one !== follower) ?? ''), key)
+      const { latency, slow } = (await elsewhere.limits.report().finally(() => elsewhere.close())).report
+      expect(slow[0]?.example.script).toBe(SHA)
+      expect(latency.requests).toBeGreaterThan(WAITER_COUNT)
+      expect(latency.p99?.ownMs).toBeGreaterThan((cause?.longestRunningMs ?? Infinity) / 2)
       expect(JSON.stringify(await sender.line('SLOWLOG GET -1'))).toContain(SHA)
       const address = new URL(cluster.publicUrl('node0')).host
       const { stdout } = await run(

@@ -61,7 +61,8 @@ async function outputsOf(lines: readonly string[], insic: Insic) {
   const outputs = []
   for (const line of lines) {
     traffic.slow.reset(tenantId, 0)
-    for (const at of [0, 1, 2, 3]) traffic.slow.add(slowCommand(tenantId, { ...SLOW, key: `order:${at}`, durationMs: 200 + at }))
+    for (const at of [0, 1, 2, 3])
+      traffic.slow.add(slowCommand(tenantId, { ...SLOW, key: `order:${at}`, durationMs: 200 + at }))
     const words = line.split(' ').map((word) => ({ KEY: key, FILE: import.meta.filename })[word] ?? word)
     const { code, stdout } = await insic(words, line.startsWith('--root') ? asRoot : environment)
     outputs.push({ line, code, stdout: stdout.replace(/insi_\S+/, 'KEY') })

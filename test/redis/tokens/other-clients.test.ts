@@ -121,9 +121,7 @@ test('a token can only reach the connections of the same token', async () => {
 
 test('a restricted key does not see who has sent a slow command, or its key', async () => {
   const { tenantId } = await node.http.services.authenticator.authenticate(ownerKey)
-  const slow = {    address: '127.0.0.1',
-    clientName: 'backend',
-  }
+  const slow = { address: '127.0.0.1', clientName: 'backend' }
   node.http.services.traffic.slow.add(slowCommand(tenantId, { ...slow, key: 'b', db: 0, space: 'value' }))
   const manager = await node.connect(await restricted({ permissions: ['read', 'manage'], key_prefixes: ['a'] }))
 

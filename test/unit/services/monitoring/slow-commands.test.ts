@@ -9,7 +9,7 @@ beforeEach(() => void (slow = new SlowCommands()))
 
 const add = (details: Parameters<typeof slowCommand>[1], count = 1, tenantId = 1): void =>
   slow.add(slowCommand(tenantId, details), count)
-const slowestAt = (nowMs = 0) => slow.slowest(nowMs, (tenantId) => `tenant ${tenantId}`)
+const slowestAt = (nowMs = 0) => slow.slowest(nowMs)
 const durationsAt = (nowMs = 0): number[] => slowestAt(nowMs).map(({ durationMs }) => durationMs)
 
 test('operators see the fifty slowest requests of all tenants', () => {
@@ -37,7 +37,7 @@ test('operators still see what a tenant has reset, and what is not listed for it
   add({ durationMs: 400 })
   slow.reset(1, 0)
   add({ durationMs: 300, isUnlisted: true })
-  add({ durationMs: 200, tenantId: null })
+  add({ durationMs: 200, tenantId: null, entity: null })
   expect(slow.of(1)).toEqual({ commands: [], groups: [] })
   expect(slowestAt()).toMatchObject([
     { durationMs: 400, entity: 'tenant 1' },
