@@ -808,6 +808,20 @@ insi-client:
     gap?:
       missedAfter: number
       missedThrough: number
+  Latency:
+    requests: number
+    p50:
+      'null': 'null'
+      durationMs, ownMs, clusterMs:
+        durationMs: number
+        ownMs: number
+        clusterMs: number
+    p99:
+      'null': 'null'
+      durationMs, ownMs, clusterMs:
+        durationMs: number
+        ownMs: number
+        clusterMs: number
   Refusal:
     reason:
       - capacity
@@ -836,6 +850,9 @@ insi-client:
         requestsPerSecond, limit:
           requestsPerSecond: number
           limit: number
+    latency: as Latency
+    slow:
+      ReadonlyArray of: as SlowGroup
     refusals:
       ReadonlyArray of: as Refusal
     since: string

@@ -1955,6 +1955,42 @@ routes:
             null or:
               requests_per_second: number
               limit: integer
+        latency:
+          requests: integer
+          p50:
+            null or:
+              duration_ms: number
+              own_ms: number
+              cluster_ms: number
+          p99:
+            null or:
+              duration_ms: number
+              own_ms: number
+              cluster_ms: number
+        slow:
+          array of:
+            count: integer
+            total_running_ms: number
+            longest_running_ms: number
+            longest_waiting_ms: number
+            example:
+              node: string
+              time_ms: integer
+              duration_ms: number
+              running_ms: number
+              command: string
+              key: string or null
+              key_encoding?:
+                - base64
+              space:
+                null or:
+                  - value
+                  - cache
+              db: integer or null
+              script: string or null
+              script_name: string or null
+              address: string
+              client_name: string
         refusals:
           array of:
             reason:
@@ -3571,6 +3607,7 @@ routes:
               running_ms?: number
               phases_ms:
                 any name: number
+      silent_nodes?: array of string
   welcome:
     path: /
     methods:

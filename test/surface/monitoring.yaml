@@ -607,6 +607,16 @@ metrics:
     unit: requests
     labels:
       entity: any
+  insi_entity_latency_seconds:
+    type: histogram
+    unit: seconds
+    labels:
+      entity: any
+  insi_entity_own_latency_seconds_total:
+    type: counter
+    unit: seconds
+    labels:
+      entity: any
   insi_entity_work:
     type: gauge
     unit: none
