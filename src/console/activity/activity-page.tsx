@@ -1,15 +1,17 @@
 // Answers the four questions of a developer on call. Each has a short answer at the top, which leads to its table.
 import type { ComponentChildren } from 'preact'
+import { useState } from 'preact/hooks'
 import { backedUpFirst, backlogOf } from '../../client/activity.ts'
 import { ClientError } from '../../client/errors.ts'
+import { SPACES } from '../../contract/grant.ts'
 import type { SlowGroup } from '../../contract/insight-routes.ts'
 import { ACTIVITY_ROWS_MAX, CAUSE_RUNNING_MS_MIN } from '../../contract/limits.ts'
 import { linkTo, useView } from '../address.ts'
 import { counted, nameText, number } from '../format.ts'
-import { Empty, Problem, useInterval, useLoaded } from '../parts.tsx'
+import { Empty, Shown, useLoaded } from '../parts.tsx'
 import type { Loaded } from '../parts.tsx'
-import { insi } from '../session.ts'
-import type { Identity } from '../session.ts'
+import { reachOf } from '../session.ts'
+import type { PageProps } from '../session.ts'
 import { tally } from './client-groups.ts'
 import {
   Clients,
@@ -32,27 +34,35 @@ type Summary = readonly [figure: ComponentChildren, subject: string]
 
 interface Question {
   readonly title: string
-  readonly error: unknown
+  readonly loaded: Loaded<unknown>
   /** Undefined until there is an answer. */
   readonly summary: Summary | undefined
   readonly details: ComponentChildren
 }
 
-export function ActivityPage({ identity }: { readonly identity: Identity }) {
+export function ActivityPage({ identity }: PageProps) {
+  // Refusals would appear in the tenant's report. Only the server knows a signed token from an API key.
+  const [isDenied, setDenied] = useState(false)
+  if (!isDenied && SPACES.every((space) => reachOf(identity, 'read', space).prefixes.includes('')))
+    return <Questions identity={identity} onDenied={() => setDenied(true)} />
+  return (
+    <Empty title="This page needs an API key that may read everything.">
+      <p>
+        It shows the names of all keys and clients. <a href={linkTo({ page: 'usage' })}>Usage</a> shows latency and slow
+        commands to every API key.
+      </p>
+    </Empty>
+  )
+}
+
+function Questions({ identity, onDenied }: PageProps & { readonly onDenied: () => void }) {
   const { show = 'queues' } = useView()
-  const { activity } = insi
+  const { activity } = identity.insi
   const limit = ROWS_SHOWN
-  const queues = useAnswer((signal) => activity.collections({ signal }))
-  const clients = useAnswer((signal) => activity.clients({ limit: ACTIVITY_ROWS_MAX, signal }))
-  const slow = useAnswer((signal) => activity.slow({ limit, signal }))
-  const hot = useAnswer((signal) => activity.hotKeys({ limit, signal }))
-  if (isRefusal(queues.error)) {
-    return (
-      <Empty title="This page needs an API key that may read everything.">
-        <p>It shows the names of all keys and clients. Sign in with an API key that is not restricted to some keys.</p>
-      </Empty>
-    )
-  }
+  const queues = useAnswer(onDenied, (signal) => activity.collections({ signal }))
+  const clients = useAnswer(onDenied, (signal) => activity.clients({ limit: ACTIVITY_ROWS_MAX, signal }))
+  const slow = useAnswer(onDenied, (signal) => activity.slow({ limit, signal }))
+  const hot = useAnswer(onDenied, (signal) => activity.hotKeys({ limit, signal }))
   const questions = new Map([
     ['queues', questionOf('Which queue is backed up?', queues, fullestQueue, Queues)],
     ['clients', questionOf('Who is connected?', clients, clientCount, Clients)],
@@ -70,15 +80,15 @@ export function ActivityPage({ identity }: { readonly identity: Identity }) {
         </p>
       ) : null}
       <nav class="questions" aria-label="Questions">
-        {[...questions].map(([name, { error, summary, title }]) => (
+        {[...questions].map(([name, { loaded, summary, title }]) => (
           <a
             key={name}
             href={linkTo({ page: 'activity', show: name })}
             aria-current={name === show ? 'true' : undefined}
           >
             <small>{title}</small>
-            <strong>{error === undefined ? (summary?.[0] ?? '…') : 'Unknown'}</strong>
-            <span>{error === undefined ? nameText(summary?.[1] ?? '') : 'The request failed.'}</span>
+            <strong>{doubtOf(loaded) === undefined ? (summary?.[0] ?? '…') : 'Unknown'}</strong>
+            <span>{doubtOf(loaded) ?? nameText(summary?.[1] ?? '')}</span>
           </a>
         ))}
       </nav>
@@ -87,30 +97,37 @@ export function ActivityPage({ identity }: { readonly identity: Identity }) {
           No answer from {silentNodes.join(', ')}. Clients, slow commands and hot keys only cover the other nodes.
         </p>
       )}
-      <Problem error={shown?.error} />
-      {shown?.details}
+      {shown && (
+        <Shown of={shown.loaded} what="activity">
+          {() => shown.details}
+        </Shown>
+      )}
     </div>
   )
 }
 
-const isRefusal = (error: unknown): boolean => error instanceof ClientError && error.code === 'PERMISSION_DENIED'
-
-function useAnswer<Answer>(load: (signal: AbortSignal) => Promise<Answer>): Loaded<Answer> {
-  const loaded = useLoaded(load, [])
-  // Repeated refusals would appear among the problems of the cluster.
-  useInterval(isRefusal(loaded.error) ? doNothing : loaded.reload, REFRESH_INTERVAL_MS)
-  return loaded
+function useAnswer<Answer>(onDenied: () => void, load: (signal: AbortSignal) => Promise<Answer>): Loaded<Answer> {
+  const fail = (error: unknown): never => {
+    if (error instanceof ClientError && error.code === 'PERMISSION_DENIED') onDenied()
+    throw error
+  }
+  return useLoaded((signal) => load(signal).catch(fail), [], { refreshMs: REFRESH_INTERVAL_MS })
 }
 
-function doNothing(): void {}
+/** Why the last answer may no longer be true. */
+function doubtOf({ error, isSlow }: Loaded<unknown>): string | undefined {
+  if (error !== undefined) return 'The request failed.'
+  return isSlow ? 'The cluster has not responded yet.' : undefined
+}
 
 function questionOf<Answer extends object>(
   title: string,
-  { error, value }: Loaded<Answer>,
+  loaded: Loaded<Answer>,
   summaryOf: (answer: Answer) => Summary,
   Details: (answer: Answer) => ComponentChildren,
 ): Question {
-  return { title, error, summary: value && summaryOf(value), details: value && <Details {...value} /> }
+  const { value } = loaded
+  return { title, loaded, summary: value && summaryOf(value), details: value && <Details {...value} /> }
 }
 
 function fullestQueue({ collections }: Answers['collections']): Summary {

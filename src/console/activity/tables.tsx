@@ -5,6 +5,7 @@ import { backedUpFirst, backlogOf, isFallingBehind } from '../../client/activity
 import type { Activity } from '../../client/activity.ts'
 import type { ConnectedClient, HotKey, SlowCommand } from '../../contract/insight-routes.ts'
 import { linkTo } from '../address.ts'
+import { clusterNowMs } from '../cluster-time.ts'
 import { placeOf } from '../databases.tsx'
 import { counted, duration, hexOf, nameText, number } from '../format.ts'
 import { TypeBadge } from '../key-rows.tsx'
@@ -123,14 +124,14 @@ export function Clients({ clients, count }: Answers['clients']) {
 }
 
 export const agoText = (timeMs: number): string =>
-  `${duration(Math.max(0, Math.round((Date.now() - timeMs) / 1_000) * 1_000))} ago`
+  `${duration(Math.max(0, Math.round((clusterNowMs() - timeMs) / 1_000) * 1_000))} ago`
 
 export const millisecondText = (durationMs: number): string => `${number(Math.round(durationMs))} ms`
 
 export const scriptTextOf = ({ script, scriptName }: SlowCommand): string =>
   scriptName ?? script?.slice(0, SCRIPT_HASH_CHARS) ?? ''
 
-export function SlowCommands({ groups }: Answers['slow']) {
+export function SlowCommands({ groups }: Pick<Answers['slow'], 'groups'>) {
   const highestMs = Math.max(...groups.map(({ longestRunningMs }) => longestRunningMs))
   return (
     <>
@@ -174,8 +175,9 @@ function slowKeyOf({ db, key, keyEncoding, space }: SlowCommand): ComponentChild
   return <KeyLink of={{ db, key, keyEncoding, space }} />
 }
 
+/** A single use in a minute must not look like none. */
 export const rateText = (perSecond: number): string =>
-  number(perSecond < 10 ? Number(perSecond.toFixed(1)) : Math.round(perSecond))
+  number(perSecond < 10 ? Number(perSecond.toPrecision(2)) : Math.round(perSecond))
 
 export function HotKeys({ keys, windowSeconds }: Answers['hotKeys']) {
   const highest = Math.max(...keys.flatMap(({ readsPerSecond, writesPerSecond }) => [readsPerSecond, writesPerSecond]))

@@ -5,7 +5,7 @@ import { LIMITED_TEXT, encryptionText, isNewLeader, noLeaderText, toleratedText 
 import type { ClusterStatus } from '../../contract/cluster-view.ts'
 import { LOAD_STEP_MS } from '../../contract/limits.ts'
 import { OVERVIEW, REQUESTS } from '../../contract/node-routes.ts'
-import type { NodeRequests, Overview } from '../../contract/node-routes.ts'
+import type { Overview } from '../../contract/node-routes.ts'
 import { nameText, number, time } from '../format.ts'
 import { FactList, Problem, Shown, useLoaded } from '../parts.tsx'
 import type { Facts } from '../parts.tsx'
@@ -18,7 +18,6 @@ import { Requests } from './requests.tsx'
 import { Restore } from './restore.tsx'
 
 const POLL_INTERVAL_MS = 2_000
-const NO_NODES: readonly NodeRequests[] = []
 
 /** `nodeId` is the node that serves the page. */
 const statesOf = ({ cluster, nodeId }: Overview) =>
@@ -47,10 +46,10 @@ export function ClusterPage({ identity }: PageProps) {
   const overview = useLoaded(() => impatient.ask(OVERVIEW, {}), [], { refreshMs: POLL_INTERVAL_MS })
   const { error, reload, value } = overview
   const mayAsk = value?.cluster?.limited !== true
-  const requests = useLoaded(async () => (mayAsk ? (await http.ask(REQUESTS, {})).nodes : NO_NODES), [mayAsk], {
+  const requests = useLoaded(async () => (mayAsk ? http.ask(REQUESTS, {}) : { nodes: [] }), [mayAsk], {
     refreshMs: LOAD_STEP_MS,
   })
-  const nodes = requests.value ?? NO_NODES
+  const nodes = requests.value?.nodes ?? []
   if (value === undefined) return <Shown of={overview} what="the cluster" />
   const { cluster, history, problems } = value
   const refusals = problems.filter(({ check }) => check === 'tenants')
@@ -86,8 +85,9 @@ export function ClusterPage({ identity }: PageProps) {
         <p class="notice">{LIMITED_TEXT}</p>
       ) : (
         <>
-          <Problem error={requests.error} />
-          <Requests nodes={nodes} />
+          <Shown of={requests} what="requests">
+            {(report) => <Requests {...report} />}
+          </Shown>
           <h2>Recent changes</h2>
         </>
       )}

@@ -11,7 +11,9 @@ import {
 } from '../../client/monitoring.ts'
 import type { NodeSlowRequest, TotalLoad } from '../../client/monitoring.ts'
 import { LOAD_KEPT_MS, LOAD_STEP_MS } from '../../contract/limits.ts'
-import type { NodeRequests } from '../../contract/node-routes.ts'
+import type { REQUESTS } from '../../contract/node-routes.ts'
+import type { OutputOf } from '../../contract/route.ts'
+import { clusterNowMs } from '../cluster-time.ts'
 import { nameText, number } from '../format.ts'
 import { Table } from '../parts.tsx'
 
@@ -34,7 +36,7 @@ const SLOW_COLUMNS = ['Time', 'Request', 'Tenant', 'Took', 'Longest parts, in ms
 const SLOW_SHOWN = 20
 const STEPS_SHOWN_MIN = 30
 
-export function Requests({ nodes }: { readonly nodes: readonly NodeRequests[] }) {
+export function Requests({ nodes, silentNodes = [] }: OutputOf<typeof REQUESTS>) {
   const [nodeId, setNodeId] = useState('')
   const { loads, shown, timesMs } = useMemo(() => {
     const chosen = nodes.filter((node) => nodeId === '' || node.nodeId === nodeId)
@@ -47,16 +49,25 @@ export function Requests({ nodes }: { readonly nodes: readonly NodeRequests[] })
         <h2>Requests per second</h2>
         <select aria-label="Node" value={nodeId} onChange={({ currentTarget }) => setNodeId(currentTarget.value)}>
           <option value="">All nodes</option>
-          {nodes.map((node) => (
-            <option key={node.nodeId}>{node.nodeId}</option>
+          {[...new Set([...nodes.map((node) => node.nodeId), ...silentNodes, nodeId])].filter(Boolean).map((name) => (
+            <option key={name}>{name}</option>
           ))}
         </select>
       </div>
+      {silentNodes.length === 0 ? null : (
+        <p role="status" class="problem">
+          No answer from {silentNodes.join(', ')}. The requests below only cover the other nodes.
+        </p>
+      )}
       <Chart label="Requests per second in the last hour" lines={RATES} timesMs={timesMs} points={loads} />
       <h2>Duration in ms</h2>
       <Chart label="Duration of requests in the last hour" lines={LATENCIES} timesMs={timesMs} points={loads} />
       <h2>Slowest requests</h2>
-      <SlowRequests requests={slowestOf(shown)} />
+      {shown.length === 0 ? (
+        <p class="dim">{nodeId} has not answered.</p>
+      ) : (
+        <SlowRequests requests={slowestOf(shown)} />
+      )}
     </>
   )
 }
@@ -88,7 +99,7 @@ function SlowRequests({ requests }: { readonly requests: readonly NodeSlowReques
 
 /** The start of each step, oldest first. Begins with the first one that has data, but covers at least five minutes and at most an hour. */
 function shownTimes(times: readonly number[]): number[] {
-  const lastMs = times.at(-1) ?? Date.now()
+  const lastMs = times.at(-1) ?? clusterNowMs()
   const count = (lastMs - (times[0] ?? lastMs)) / LOAD_STEP_MS + 1
   const length = Math.min(Math.max(count, STEPS_SHOWN_MIN), LOAD_KEPT_MS / LOAD_STEP_MS)
   return Array.from({ length }, (_, at) => lastMs - at * LOAD_STEP_MS).reverse()
