@@ -21,26 +21,24 @@ export function wordsOf(line: string): string[] | undefined {
 }
 
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b: '\b', a: '\u0007' }
-/** Not `\s`, which also matches 0xa0. That byte is part of characters such as à. */
-const REDIS_WORD = /[ \t-\r]*(?:("(?:[^"\\]|\\[^])*"|'(?:[^'\\]|\\[^])*'|[^ \t-\r"'][^ \t-\r]*)(?=[ \t-\r]|$)|$)/y
-const ESCAPE = /\\(?:x([0-9a-f]{2})|([^]))/gi
+/** Not `\s`, which also matches 0xa0. That byte is part of characters such as à. A quote can begin within a word, but must end it. */
+const REDIS_WORD =
+  /[ \t-\r]*(?![ \t-\r])([^ \t\n\r"']*)(?:(?:"((?:[^"\\]|\\[^])*)"|'((?:[^'\\]|\\'|\\(?!'))*)')(?=[ \t-\r]|$)|(?=[ \t\n\r]|$))/y
+const ESCAPE = /\\(?:x([\da-fA-F]{2})|([^]))/g
 
-/** The line and its words have one character for each byte. Undefined if a quote is not closed. */
+/** The line and its words have one character for each byte. Undefined if a quote is not closed, or does not end its word. */
 export function redisWordsOf(line: string): string[] | undefined {
   const words: string[] = []
   REDIS_WORD.lastIndex = 0
   for (;;) {
-    const found = REDIS_WORD.exec(line)
-    if (found === null) return undefined
-    if (found[1] === undefined) return words
-    words.push(unquoted(found[1]))
+    const [, plain, double, single] = REDIS_WORD.exec(line) ?? []
+    if (plain === undefined) return undefined
+    const quoted = double?.replaceAll(ESCAPE, unescaped) ?? single?.replaceAll("\\'", "'")
+    if (plain === '' && quoted === undefined) return words
+    words.push(plain + (quoted ?? ''))
   }
 }
 
-function unquoted(word: string): string {
-  if (word.startsWith("'")) return word.slice(1, -1).replaceAll("\\'", "'")
-  if (!word.startsWith('"')) return word
-  return word.slice(1, -1).replaceAll(ESCAPE, (_all, hex: string | undefined, char: string) => {
-    return hex === undefined ? (ESCAPES[char] ?? char) : String.fromCodePoint(Number.parseInt(hex, 16))
-  })
+function unescaped(_escape: string, hex: string | undefined, char: string): string {
+  return hex === undefined ? (ESCAPES[char] ?? char) : String.fromCodePoint(Number.parseInt(hex, 16))
 }

@@ -62,6 +62,7 @@ describe('commands', () => {
       '*1\r\n$-1\r\n': 'invalid bulk length',
       '"a b': 'unbalanced quotes in request',
       '"a"b': 'unbalanced quotes in request',
+      "it's": 'unbalanced quotes in request',
     }
     for (const [input, message] of Object.entries(errors)) {
       for (const size of [1, 3, Infinity]) {
@@ -82,7 +83,7 @@ test('a line of text is split into words like in redis-cli', () => {
     '  GET \t a  ': ['GET', 'a'],
     'SET "a b" ""': ['SET', 'a b', ''],
     [String.raw`SET "\x00\xFF\n\"\\" 'it\'s \n'`]: ['SET', '\u0000\u00FF\n"\\', String.raw`it's \n`],
-    'SET a"b it\'s': ['SET', 'a"b', "it's"],
+    [String.raw`a"b c" "\X41" 'a\\'b' a\b`]: ['ab c', 'X41', String.raw`a\'b`, String.raw`a\b`],
   }
   for (const [line, words] of Object.entries(lines)) expect(parse(`${line}\r\n`, 3)).toEqual([words])
 })
