@@ -35,6 +35,15 @@ export function parseVerbatim(text: string): unknown {
   return revived(text, JSON.parse(text), NUMBERS, rawNumber)
 }
 
+export function isJson(text: string): boolean {
+  try {
+    JSON.parse(text)
+    return true
+  } catch {
+    return false
+  }
+}
+
 /** The JSON for a value. As usual, it calls `toJSON`, and leaves out undefined properties. Throws INVALID_ARGUMENT if data would be lost. */
 export function jsonOf(value: unknown): string {
   return isPlain(value, CHECKED_LEVELS_MAX) ? JSON.stringify(value) : stringified(value, exactValue)

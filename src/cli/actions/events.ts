@@ -1,6 +1,6 @@
 // publish, subscribe, purge, shake.
 import { InsiError } from '../../base/errors.ts'
-import { Events, dataJsonOf } from '../../client/events.ts'
+import { Events, dataJsonOf, publishText } from '../../client/events.ts'
 import { numberOf, parseVerbatim, rawTextOf } from '../../client/exact-json.ts'
 import { PURGED_CODE, STREAM_ENDS } from '../../contract/stream-ends.ts'
 import { integerFlag } from '../arguments.ts'
@@ -13,7 +13,7 @@ import type { Line } from '../output.ts'
 export async function publish(context: CommandContext): Promise<void> {
   const data = await valueArgument(context, 1)
   if (typeof data !== 'string') throw invalidArgument('the data is not UTF-8. Encode it, for example with base64')
-  await new Events(context.http()).publish(argument(context, 0), parseData(data))
+  await publishText(context.http(), argument(context, 0), data)
   succeed(context)
 }
 
@@ -82,16 +82,6 @@ export async function shake(context: CommandContext): Promise<void> {
 function showClosed(context: CommandContext, count: number, texts: { some: string; none: string }): void {
   const line: Line = count > 0 ? { text: texts.some, color: 'bright-green' } : { text: texts.none, color: 'yellow' }
   context.result([line], { disconnected_sessions: count })
-}
-
-/** Parses the text as JSON. If it is not JSON, returns the text itself. Numbers keep all their digits. */
-function parseData(text: string): unknown {
-  try {
-    return parseVerbatim(text)
-  } catch (error) {
-    if (error instanceof SyntaxError) return text
-    throw invalidArgument('the data is nested too deeply')
-  }
 }
 
 const EXPONENT_FROM = 6

@@ -143,6 +143,11 @@ export class HttpClient {
     }) as Promise<OutputOf<Of>>
   }
 
+  /** @internal Like `ask`, with the fields as JSON, which is sent as it is. */
+  askVerbatim(route: Route, body: string): Promise<unknown> {
+    return this.#queue.add({ route, options: {}, send: (signal) => this.#ask(route, {}, { body, signal }) })
+  }
+
   /** Sends a batch. `operations` is JSON. */
   #share(route: Route, operations: string, options: CallOptions): Promise<SharedResults> {
     return this.#ask(route, {}, { ...options, content: `{"operations":[${operations}]}` }) as Promise<SharedResults>

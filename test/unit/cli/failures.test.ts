@@ -268,11 +268,10 @@ test.each([
   expect(server.requests).toEqual([])
 })
 
-test('publish does not turn JSON that it cannot parse into text', async () => {
-  const sentCount = server.requests.length
-  const nested = '['.repeat(20_000) + ']'.repeat(20_000)
-  const { code, stderr } = await run(['publish', 't', nested], environment())
-  expect([code, stderr, server.requests.length]).toEqual([1, expect.stringContaining('nested too deeply'), sentCount])
+test('publish does not turn deeply nested JSON into text', async () => {
+  await run(['publish', 't', '['.repeat(20_000) + ']'.repeat(20_000)], environment())
+  const { data } = (server.requests.at(-1)?.body ?? {}) as { readonly data?: unknown }
+  expect(Array.isArray(data)).toBe(true)
 })
 
 test.each([
