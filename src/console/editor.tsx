@@ -1,12 +1,12 @@
 // Shows and edits text of any length, with colors and folding for JSON.
-import { defaultKeymap, history, historyKeymap } from '@codemirror/commands'
+import { defaultKeymap, history, historyKeymap, insertNewline } from '@codemirror/commands'
 import { json } from '@codemirror/lang-json'
 import { HighlightStyle, bracketMatching, foldGutter, foldKeymap, syntaxHighlighting } from '@codemirror/language'
 import { highlightSelectionMatches, search, searchKeymap } from '@codemirror/search'
 import { EditorState } from '@codemirror/state'
-import { Decoration, EditorView, drawSelection, keymap, lineNumbers } from '@codemirror/view'
+import { Decoration, EditorView, drawSelection, highlightSpecialChars, keymap, lineNumbers } from '@codemirror/view'
 import { tags } from '@lezer/highlight'
-import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { looksLikeJson } from './format.ts'
 import { jsonProblem } from './json-problem.ts'
 
@@ -22,9 +22,13 @@ const BASE = [
   bracketMatching(),
   drawSelection(),
   highlightSelectionMatches(),
+  highlightSpecialChars(),
+  EditorView.clipboardInputFilter.of((text, { lineBreak }) => text.replaceAll(/\r?\n/g, lineBreak)),
   search({ top: true }),
   syntaxHighlighting(COLORS),
   EditorView.lineWrapping,
+  // The default for Enter also removes the white space around the cursor.
+  keymap.of([{ key: 'Enter', run: insertNewline, shift: insertNewline }]),
   keymap.of([...defaultKeymap, ...historyKeymap, ...searchKeymap, ...foldKeymap]),
 ]
 const PROBLEM_MARK = EditorView.decorations.compute(['doc'], ({ doc }) => {
@@ -45,13 +49,19 @@ interface EditorProps {
   readonly marksProblem?: boolean
 }
 
-/** The form field is a hidden text area, so that forms treat the editor like any other field. */
-export function Editor({ label, marksProblem = false, name, text }: EditorProps) {
+/** Any other line end is an ordinary character in the editor, so that it stays what it is. */
+const lineEndOf = (text: string): string => (text.includes('\r\n') && !/(?<!\r)\n/.test(text) ? '\r\n' : '\n')
+
+/** Forms get the text from a hidden field. A text area would change its line ends. */
+export function Editor({ label, marksProblem = false, name, text: newest }: EditorProps) {
   const container = useRef<HTMLDivElement>(null)
-  const field = useRef<HTMLTextAreaElement>(null)
+  const field = useRef<HTMLInputElement>(null)
   const view = useRef<EditorView>(null)
   const isReadOnly = name === undefined
+  const [first] = useState(newest)
+  const text = isReadOnly ? newest : first
   const isJson = looksLikeJson(text)
+  const lineEnd = lineEndOf(text)
   useLayoutEffect(() => {
     if (container.current === null) return undefined
     const created = new EditorView({
@@ -60,14 +70,17 @@ export function Editor({ label, marksProblem = false, name, text }: EditorProps)
         doc: text,
         extensions: [
           BASE,
+          EditorState.lineSeparator.of(lineEnd),
           isJson ? json() : [],
           marksProblem ? PROBLEM_MARK : [],
-          EditorView.contentAttributes.of({ 'aria-label': label, ...(isReadOnly ? { tabindex: '0' } : {}) }),
+          EditorView.contentAttributes.of({
+            'aria-label': label,
+            ...(isReadOnly ? { tabindex: '0' } : { autofocus: '' }),
+          }),
           isReadOnly ? [EditorState.readOnly.of(true), EditorView.editable.of(false)] : history(),
           EditorView.updateListener.of(({ docChanged, state }) => {
-            const shown = state.doc.toString()
-            if (!docChanged || field.current === null || field.current.value === shown) return
-            field.current.value = shown
+            if (!docChanged || field.current === null || field.current.value === state.sliceDoc()) return
+            field.current.value = state.sliceDoc()
             field.current.dispatchEvent(new Event('input', { bubbles: true }))
           }),
         ],
@@ -78,11 +91,11 @@ export function Editor({ label, marksProblem = false, name, text }: EditorProps)
     const problem = marksProblem ? jsonProblem(created.state.doc.toString()) : null
     if (problem !== null) created.dispatch({ effects: EditorView.scrollIntoView(problem.from, { yMargin: 60 }) })
     return () => created.destroy()
-  }, [label, isJson, isReadOnly])
+  }, [label, isJson, isReadOnly, lineEnd])
   const replace = (insert: string): void => {
-    const { doc } = view.current?.state ?? {}
-    if (doc !== undefined && doc.toString() !== insert) {
-      view.current?.dispatch({ changes: { from: 0, to: doc.length, insert } })
+    const state = view.current?.state
+    if (state !== undefined && state.sliceDoc() !== insert) {
+      view.current?.dispatch({ changes: { from: 0, to: state.doc.length, insert } })
     }
   }
   useEffect(() => {
@@ -92,12 +105,11 @@ export function Editor({ label, marksProblem = false, name, text }: EditorProps)
     <>
       <div ref={container} class="editor" />
       {isReadOnly ? null : (
-        <textarea
+        <input
           ref={field}
+          type="hidden"
           name={name}
-          class="hidden"
-          tabIndex={-1}
-          aria-hidden="true"
+          aria-label={label}
           defaultValue={text}
           onInput={({ currentTarget }) => replace(currentTarget.value)}
         />

@@ -1,14 +1,15 @@
 // Shows events live, and publishes them.
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { dataJsonOf } from '../client/events.ts'
+import { dataJsonOf, publishText } from '../client/events.ts'
 import type { InsiEvent } from '../client/events.ts'
-import { parseVerbatim } from '../client/exact-json.ts'
 import { open, useView } from './address.ts'
-import { isJson, nameText } from './format.ts'
+import type { Fields } from './fields.tsx'
+import { nameText } from './format.ts'
 import { ActionForm, Button, Empty, Filter, Formatted, Problem, Snippets, useInterval } from './parts.tsx'
-import { insi, may } from './session.ts'
+import { may, useIdentity } from './session.ts'
 import type { Identity } from './session.ts'
 import { publishSnippets } from './snippets.ts'
+import { useDrafts } from './value-field.tsx'
 
 const SHOWN_MAX = 200
 /** Events that arrive faster are shown together. */
@@ -71,6 +72,7 @@ const NONE: SeenEvents = { events: [], count: 0 }
 
 /** Subscribes to a topic. While paused, events still arrive, but the list does not move. */
 function useEvents(topic: string | null, withStored: boolean, isPaused: boolean): SeenEvents {
+  const { insi } = useIdentity()
   const [shown, setShown] = useState(NONE)
   const seen = useRef(NONE)
   useInterval(() => isPaused || setShown(seen.current), SHOW_INTERVAL_MS)
@@ -114,15 +116,36 @@ function EventRow({ event }: { readonly event: InsiEvent }) {
   )
 }
 
+const DRAFT = 'event'
+
 function Publish() {
-  const publish = async (field: (name: string) => string): Promise<void> => {
-    const text = field('data')
-    await insi.events.publish(field('topic'), isJson(text) ? parseVerbatim(text) : text)
+  const { http } = useIdentity()
+  const drafts = useDrafts()
+  const [{ data = '', topic = '' }] = useState(drafts.get(DRAFT)?.fields ?? {})
+  const publish = async (field: Fields): Promise<void> => {
+    const sent = drafts.get(DRAFT)
+    await publishText(http, field('topic'), field('data'))
+    if (drafts.get(DRAFT) === sent) drafts.delete(DRAFT)
   }
+  const keep = (fields: Readonly<Record<string, string>>): void =>
+    void (fields['data'] === '' ? drafts.delete(DRAFT) : drafts.set(DRAFT, { fields }))
   return (
-    <ActionForm label="Publish" class="bar" action={publish}>
-      <input name="topic" aria-label="Topic" placeholder="Topic, such as orders.new" required spellcheck={false} />
-      <input name="data" aria-label="Data" placeholder='JSON or text, such as {"id": 1}' spellcheck={false} />
+    <ActionForm label="Publish" class="bar" action={publish} onInput={keep}>
+      <input
+        name="topic"
+        aria-label="Topic"
+        placeholder="Topic, such as orders.new"
+        required
+        spellcheck={false}
+        defaultValue={topic}
+      />
+      <input
+        name="data"
+        aria-label="Data"
+        placeholder='JSON or text, such as {"id": 1}'
+        spellcheck={false}
+        defaultValue={data}
+      />
     </ActionForm>
   )
 }

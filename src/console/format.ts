@@ -2,6 +2,7 @@
 import { visibleText } from '../base/visible-text.ts'
 import { EVENT_LEVELS_MAX } from '../contract/limits.ts'
 import { ClientError } from '../client/errors.ts'
+import { isJson } from '../client/exact-json.ts'
 import { sizeText } from '../client/monitoring.ts'
 
 const DURATION_UNITS = [
@@ -10,7 +11,6 @@ const DURATION_UNITS = [
   ['m', 60_000],
   ['s', 1_000],
 ] as const
-const LINE_ENDING = /\r\n|\r|\n/g
 const DURATION = /^(\d+(?:\.\d+)?)\s*([smhd])$/
 
 /** A name that someone else may have chosen, so that it cannot look like another one. */
@@ -18,14 +18,17 @@ export function nameText(name: string): string {
   return visibleText(name).replaceAll(/\p{Cc}/gu, '\uFFFD')
 }
 
+/** The escaped form of a key that was typed, in which a backslash is only a backslash. */
+export const escapedKey = (text: string): string => text.replaceAll(/\\(?=x[\da-fA-F]{2})|^\\(?=x$)/g, String.raw`\x5c`)
+
 export function number(value: number | null | undefined): string {
   return value === null || value === undefined ? '–' : value.toLocaleString('en-US')
 }
 
-/** Example: `2,000 keys`. */
 /** What the rows of a page are called. */
 export const nounOf = (page: string | undefined): string => (page === 'files' ? 'file' : 'key')
 
+/** Example: `2,000 keys`. */
 export function counted(count: number, noun: string): string {
   return `${number(count)} ${noun}${count === 1 ? '' : 's'}`
 }
@@ -70,18 +73,6 @@ export function time(text: string | null, timeStyle: 'short' | 'medium' = 'short
 /** Whether a text is probably a time in milliseconds. It is then between 2017 and 2049. */
 export const isTimestamp = (text: string): boolean => /^(1[5-9]|2[0-4])\d{11}$/.test(text)
 
-/** Gives each line of `text` the ending that it has in `original`, because text fields change all line endings. */
-export function withLineEndings(text: string, original: string): string {
-  const [lines, before] = [text.split(LINE_ENDING), original.split(LINE_ENDING)]
-  const endings = original.match(LINE_ENDING) ?? ['\n']
-  const addedCount = lines.length - before.length
-  // The lines after the last change have moved.
-  let movedFrom = lines.length
-  while (movedFrom > 0 && lines[movedFrom - 1] === before[movedFrom - 1 - addedCount]) movedFrom -= 1
-  const endingOf = (at: number): string => endings[at < movedFrom ? at : at - addedCount] ?? endings[0] ?? ''
-  return lines.map((line, at) => (at === lines.length - 1 ? line : line + endingOf(at))).join('')
-}
-
 type JsonPart = readonly [kind: 'name' | 'text' | 'number' | 'word' | 'mark', text: string]
 
 const JSON_TOKEN = /"(?:[^"\\]|\\.)*"(?=\s*(:)?)|[[\]{}:,]|[^\s"[\]{}:,]+/g
@@ -121,26 +112,9 @@ export function indented(text: string): string {
   return parts === undefined ? text : parts.map(([, part]) => part).join('')
 }
 
-/** The edited text in the style of the original: unchanged if only the indentation differs, and on one line if that had only one. */
-export function inStyleOf(text: string, original: string): string {
-  if (text === indented(original)) return original
-  if (original.includes('\n') || !looksLikeJson(original) || !looksLikeJson(text) || !isJson(text)) return text
-  const space = /[:,] /.test(original) ? ' ' : ''
-  return (text.match(JSON_TOKEN) ?? []).map((token) => (/^[:,]$/.test(token) ? token + space : token)).join('')
-}
-
 /** Whether a text begins like a JSON object or list. It can still be broken. */
 export function looksLikeJson(text: string): boolean {
   return /^\s*[[{]/.test(text)
-}
-
-export function isJson(text: string): boolean {
-  try {
-    JSON.parse(text)
-    return true
-  } catch {
-    return false
-  }
 }
 
 /** The API's own messages name fields that people do not see here. */
@@ -171,5 +145,25 @@ export function errorNotice(error: unknown): string {
   if (quota !== undefined && resource !== undefined) {
     return `${resource} may use ${sizeText(quota.limit)}, and already use ${sizeText(quota.current)}. Delete something, or ask for a higher quota.`
   }
-  return TEXTS[error.code] ?? error.message
+  return TEXTS[error.code] ?? inWordsOfScreen(error.message)
 }
+
+/** Those whose label is not their name with spaces. */
+const FIELD_LABELS: Readonly<Record<string, string>> = { ttl_ms: 'Expires in', key_name: 'Name', new_value: 'Value' }
+
+/** Uses labels and units, and leaves out how the console has asked. */
+function inWordsOfScreen(message: string): string {
+  return message
+    .replace(/^(?:ERR |operation \d+: |Bad Request: )/, '')
+    .replace(/^Invalid (?:JSON payload for \w+|request body): (?:then\[\d+\]: )?/, '')
+    .replace(/ \(user_script:\d+\)$/, '')
+    .replace(/^(\w+) is missing from request$/, '"$1" cannot be empty')
+    .replaceAll(/\b(\d+) bytes\b/g, (_, count: string) => sizeText(Number(count)))
+    .replace(/^"(\w+)"(.*)/s, (_, name: string, rule: string) => {
+      const label = FIELD_LABELS[name] ?? capitalized(name.replace(/_(?:ms|bytes)$/, '').replaceAll('_', ' '))
+      const withUnit = (_all: string, ms: string): string => (Number(ms) < 1_000 ? `${ms}ms` : duration(Number(ms)))
+      return `“${label}”${name.endsWith('_ms') ? rule.replaceAll(/(\d+)(?: milliseconds| ms)?/g, withUnit) : rule}`
+    })
+}
+
+const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)

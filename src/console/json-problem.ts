@@ -1,6 +1,7 @@
 // Finds the first mistake in a text that seems to be JSON. Browsers word this differently, and some do not say where it is.
 import { jsonLanguage } from '@codemirror/lang-json'
-import { isJson, looksLikeJson } from './format.ts'
+import { isJson } from '../client/exact-json.ts'
+import { looksLikeJson } from './format.ts'
 
 export interface JsonProblem {
   /** The characters to mark. */

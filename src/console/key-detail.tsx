@@ -5,32 +5,23 @@ import { bytesOf } from '../client/bytes.ts'
 import { sizeText } from '../client/monitoring.ts'
 import type { StoredValue } from '../client/stored-entry.ts'
 import { VALUE_BYTES_MAX_DEFAULT } from '../contract/limits.ts'
-import { closeKey, open } from './address.ts'
+import { closeKey } from './address.ts'
 import { storeOf } from './databases.tsx'
 import type { Place } from './databases.tsx'
-import { duration, inStyleOf, indented, nameText, time, ttlOf, withLineEndings } from './format.ts'
+import { saveFile } from './download.ts'
+import { AmountField, TTL, amountOf, changesOf } from './fields.tsx'
+import type { Fields } from './fields.tsx'
+import { duration, nameText, time } from './format.ts'
 import { folderOf } from './key-tree.ts'
-import {
-  ActionForm,
-  Button,
-  Empty,
-  FactList,
-  FormButton,
-  LabeledInput,
-  Loading,
-  Problem,
-  Snippets,
-  useLoaded,
-  saveFile,
-} from './parts.tsx'
+import { ActionForm, Button, Empty, FactList, FormButton, Problem, Shown, Snippets, useLoaded } from './parts.tsx'
 import type { Facts } from './parts.tsx'
 import { CollectionView } from './redis/collection-view.tsx'
-import { may, unless } from './session.ts'
+import { may, unless, useIdentity } from './session.ts'
 import type { Identity } from './session.ts'
 import { snippetsOf } from './snippets.ts'
-import { offerUndo } from './undo.tsx'
-import { drafts, Value, ValueField, valueOf } from './value-field.tsx'
+import { useDrafts, Value, ValueField, valueOf } from './value-field.tsx'
 import type { FormDraft } from './value-field.tsx'
+import { ValueWriter } from './value-writes.ts'
 
 interface DetailProps extends Place {
   readonly name: string
@@ -42,11 +33,7 @@ interface DetailProps extends Place {
 export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
   const place = { page, db }
   const store = storeOf(place)
-  const {
-    error,
-    reload,
-    value: found,
-  } = useLoaded(
+  const loaded = useLoaded(
     () =>
       store.getEntry(name).then(
         (entry) => entry ?? null,
@@ -54,8 +41,10 @@ export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
       ),
     [page, name],
   )
+  const { reload, value: found } = loaded
   useEffect(reload, [version])
-  const draft = `${identity.id} ${page}${db} ${name}`
+  const drafts = useDrafts()
+  const draft = `value ${page}${db} ${name}`
   const mayWrite = may(identity, 'write')
   const [isEditing, setEditing] = useState(drafts.has(draft))
   const stopEditing = (): void => {
@@ -64,17 +53,19 @@ export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
     reload()
   }
   const content = () => {
-    if (found === undefined) return error === undefined ? <Loading what="the key" /> : null
+    if (found === undefined) return null
+    if (isEditing) {
+      const entry = found === 'collection' ? null : found
+      return <KeyEditor place={place} draft={draft} entry={entry} onDone={stopEditing} onConflict={reload} />
+    }
     if (found === 'collection') return <CollectionView place={place} name={name} mayWrite={mayWrite} />
-    if (isEditing)
-      return <KeyEditor place={place} draft={draft} entry={found} onDone={stopEditing} onConflict={reload} />
     if (found === null) return <Empty title="This key does not exist. It may have been deleted." />
     return <StringView place={place} name={name} entry={found} mayWrite={mayWrite} onEdit={() => setEditing(true)} />
   }
   return (
     <>
       <h2>{nameText(name)}</h2>
-      <Problem error={error} />
+      <Shown of={loaded} what="the key" />
       {content()}
       {found === 'collection' ? null : <Snippets snippets={snippetsOf(place, name)} />}
     </>
@@ -90,12 +81,13 @@ interface StringProps {
 }
 
 function StringView({ entry, mayWrite, name, onEdit, place }: StringProps) {
+  const writer = new ValueWriter(useIdentity(), place, name)
   const [failure, setFailure] = useState<unknown>()
   const sizeBytes = useMemo(() => bytesOf(entry).length, [entry])
   const mayEdit = mayWrite && isText(entry) && sizeBytes <= PEER_VALUE_SIZE_BYTES_MAX
   const canUndo = sizeBytes <= VALUE_BYTES_MAX_DEFAULT
   const deleteButton = canUndo ? (
-    <Button label="Delete" class="secondary outline" onClick={() => void remove(place, entry).catch(setFailure)} />
+    <Button label="Delete" class="secondary outline" onClick={() => void writer.delete().catch(setFailure)} />
   ) : (
     <FormButton
       label="Delete"
@@ -129,22 +121,6 @@ function StringView({ entry, mayWrite, name, onEdit, place }: StringProps) {
   )
 }
 
-/** Deletes the key, and offers to restore the value that it had at that moment, which can be newer than the one on the page. */
-async function remove(place: Place, { expiresAt, key }: StoredValue): Promise<void> {
-  const store = storeOf(place)
-  const value = await store.getdelBytes(key)
-  closeKey(place.page, key)
-  if (value === undefined) return
-  offerUndo(`Deleted ${key}.`, targetOf(place, key), async () => {
-    const ttlMs = expiresAt === null ? undefined : Date.parse(expiresAt) - Date.now()
-    if (ttlMs === undefined || ttlMs > 0) await store.setnx(key, value, { ttlMs })
-    open({ ...place, key })
-  })
-}
-
-/** What an offer to undo something changes. */
-const targetOf = ({ db, page }: Place, key: string): string => `${page}${db} ${key}`
-
 function isText({ encoding }: StoredValue): boolean {
   return encoding === undefined
 }
@@ -158,11 +134,6 @@ function factsOf(entry: StoredValue, sizeBytes: number): Facts {
   ]
 }
 
-/** Keeps the expiration of a value that is written again. */
-function remainingTtlMs({ expiresAt }: StoredValue): number | undefined {
-  return expiresAt === null ? undefined : Math.max(1, Date.parse(expiresAt) - Date.now())
-}
-
 interface EditorProps {
   readonly place: Place
   /** The name of the draft. */
@@ -174,28 +145,24 @@ interface EditorProps {
 }
 
 function KeyEditor({ draft, entry, onConflict, onDone, place }: EditorProps) {
-  const store = storeOf(place)
+  const identity = useIdentity()
+  const drafts = useDrafts()
   const [{ fields, start }] = useState<Partial<FormDraft>>(() => drafts.get(draft) ?? { start: entry ?? undefined })
   // The newest value that the user has seen. Saving replaces only this one.
   const [seen, setSeen] = useState(start)
   if (start === undefined || seen === undefined) return null
-  // If the key changes meanwhile, `entry` is newer than `start`. The TTL in the form is rounded, so it is only used if the user changes it.
-  const startTtl = start.ttlMs === null ? '' : duration(start.ttlMs)
-  const save = async (field: (name: string) => string): Promise<void> => {
-    const hasNewTtl = entry === null || field('ttl') !== startTtl
-    const ttlMs = hasNewTtl ? (ttlOf(field('ttl')) ?? undefined) : remainingTtlMs(seen)
-    const newValue = inStyleOf(withLineEndings(valueOf(field), start.value), start.value)
-    // Revision 0 means that the key must not exist.
-    const revision = entry === null ? 0 : seen.revision
-    const saved = await store.cas(start.key, { revision, newValue }, { ttlMs }).catch((error: unknown) => {
+  const save = async (field: Fields): Promise<void> => {
+    const writer = new ValueWriter(identity, place, start.key)
+    const value = valueOf(field)
+    const saving =
+      entry === null
+        ? writer.write({ value, revision: 0, ttlMs: amountOf(field, TTL) })
+        : writer.replace(seen, value, changesOf(field, [TTL]).ttl)
+    await saving.catch((error: unknown) => {
       onConflict()
       throw error
     })
     onDone()
-    if (entry === null) return
-    offerUndo(`Saved ${start.key}.`, targetOf(place, start.key), () =>
-      store.cas(start.key, { revision: saved, newValue: bytesOf(seen) }, { ttlMs: remainingTtlMs(seen) }),
-    )
   }
   return (
     <>
@@ -217,11 +184,12 @@ function KeyEditor({ draft, entry, onConflict, onDone, place }: EditorProps) {
       )}
       <ActionForm
         label={entry === null ? 'Create again' : 'Save'}
+        title={`Save ${start.key}`}
         action={save}
         onInput={(changed) => drafts.set(draft, { start, fields: changed })}
       >
-        <ValueField text={fields?.['value'] ?? indented(start.value)} />
-        <LabeledInput label="Expires in" name="ttl" placeholder="never" defaultValue={fields?.['ttl'] ?? startTtl} />
+        <ValueField text={fields?.['value'] ?? start.value} />
+        <AmountField of={TTL} value={start.ttlMs} typed={fields?.['ttl']} placeholder="never" />
       </ActionForm>
       <Button label="Cancel" class="secondary outline" onClick={onDone} />
     </>

@@ -1,7 +1,8 @@
 // What the user can filter and sort keys by. The choices are part of the address.
+import { isJson } from '../client/exact-json.ts'
 import type { StoredEntry } from '../client/stored-entry.ts'
 import { clusterNowMs } from './cluster-time.ts'
-import { isJson, looksLikeJson } from './format.ts'
+import { looksLikeJson } from './format.ts'
 
 /** The parts of the address that say which keys are listed, and in which order. */
 const QUERY_NAMES = ['find', 'type', 'ttl', 'size', 'value', 'sort'] as const

@@ -6,7 +6,7 @@ import { linkTo, open, replace, useView } from './address.ts'
 import { firstPrefixOf, useReach } from './databases.tsx'
 import { UNASKED_PAGES_MAX, countSizes } from './folder-sizes.ts'
 import type { Count, Sizes } from './folder-sizes.ts'
-import { counted, nameText, nounOf, number } from './format.ts'
+import { counted, escapedKey, nameText, nounOf, number } from './format.ts'
 import { CHOICES, PREVIEW_BYTES, SEARCHED_FIELDS, queryOf } from './key-filter.ts'
 import type { Query, Row } from './key-filter.ts'
 import { Columns, KeyRows } from './key-rows.tsx'
@@ -278,7 +278,7 @@ function KeySearch({ prefix, source: { list, page } }: { readonly source: Source
     input.current?.select()
   })
   const openExact = async (text: string): Promise<void> => {
-    for (const key of [text, folderOf(prefix) + text]) {
+    for (const key of new Set([escapedKey(text), text, folderOf(prefix) + text])) {
       const [found] = hasPrefix(reach, key) ? await list(key, { limit: 1 }) : reachUnder(reach, key).keys
       if (found === key) return open({ page, prefix, ...query, find: text, key })
     }

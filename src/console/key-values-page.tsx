@@ -7,7 +7,7 @@ import { StoreActions } from './bulk.tsx'
 import { DatabaseChoice, firstPrefixOf, placeOf, storeOf, useDatabases, usePlace, useReach } from './databases.tsx'
 import type { Place } from './databases.tsx'
 import { AmountField, TTL, amountOf } from './fields.tsx'
-import { nameText } from './format.ts'
+import { escapedKey, nameText } from './format.ts'
 import { KeyDetail } from './key-detail.tsx'
 import { PREVIEW_BYTES, SEARCHED_FIELDS, SHOWN_FIELDS } from './key-filter.ts'
 import { KeyBrowser, useLevel, useSizes } from './key-list.tsx'
@@ -18,7 +18,8 @@ import { hasKey, hasPrefix, isEmpty, reachUnder } from './reach.ts'
 import { CommandLine } from './redis/command-line.tsx'
 import { insi, unless } from './session.ts'
 import type { Identity, StoreName } from './session.ts'
-import { drafts, ValueField, valueOf } from './value-field.tsx'
+import { useDrafts, ValueField, valueOf } from './value-field.tsx'
+import { ValueWriter } from './value-writes.ts'
 import type { Work } from './work.tsx'
 
 /** Changes that arrive faster are shown together. */
@@ -219,14 +220,19 @@ interface NewKeyProps extends Place, PageProps {
 }
 
 function NewKey({ db, identity, onDone, page, prefix }: NewKeyProps) {
-  const draft = `${identity.id} ${page}${db}`
-  const store = storeOf({ page, db })
+  const drafts = useDrafts()
+  const draft = `new ${page}${db}`
   const [readable, writable] = [useReach(page, 'read'), useReach(page, 'write')]
   const near = reachUnder(writable, folderOf(prefix))
   const { keys, prefixes } = isEmpty(near) ? writable : near
+  const start = prefixes[0] ?? keys[0] ?? ''
   const create = async (field: (name: string) => string, { signal }: Work): Promise<string | undefined> => {
-    const [key, address] = [field('key'), location.hash]
-    await store.setnx(key, valueOf(field), { ttlMs: amountOf(field, TTL) ?? undefined })
+    const [typed, address] = [field('key'), location.hash]
+    // What the form began with is already escaped.
+    const key =
+      start !== '' && typed.startsWith(start) ? start + escapedKey(typed.slice(start.length)) : escapedKey(typed)
+    const write = { value: valueOf(field), revision: 0, ttlMs: amountOf(field, TTL) }
+    await new ValueWriter(identity, { page, db }, key).write(write)
     onDone()
     if (!hasKey(readable, key) || location.hash !== address || signal.aborted) return `Created ${nameText(key)}.`
     open({ page, prefix: folderOf(prefix), key })
@@ -241,14 +247,14 @@ function NewKey({ db, identity, onDone, page, prefix }: NewKeyProps) {
       onInput={(fields) => drafts.set(draft, { fields })}
       onClose={() => drafts.delete(draft)}
     >
-      <Fields draft={draft} start={prefixes[0] ?? keys[0] ?? ''} />
+      <Fields draft={draft} start={start} />
     </FormButton>
   )
 }
 
 /** A separate component, so that it reads the draft each time the window opens. */
 function Fields({ draft, start }: { readonly draft: string; readonly start: string }) {
-  const { key = start, ttl = '', value = '' } = drafts.get(draft)?.fields ?? {}
+  const { key = start, ttl = '', value = '' } = useDrafts().get(draft)?.fields ?? {}
   const moveCaret = ({ currentTarget: input }: { readonly currentTarget: HTMLInputElement }): void => {
     if (input.value === start) input.setSelectionRange(start.length, start.length)
   }

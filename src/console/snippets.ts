@@ -50,7 +50,7 @@ print(json.load(urllib.request.urlopen(request))["data"])`,
 
 /** `pattern` is what the page is subscribed to. */
 export function publishSnippets(pattern: string, data: string): Readonly<Record<string, string>> {
-  const topic = pattern.replaceAll(/(?<=^|[.:])[*>](?=\.|$)/g, 'example')
+  const topic = pattern.replaceAll(/(?<=^|[.:])[*>](?=[.:]|$)/g, 'example')
   const url = `${API_URL}/db/api/v1/events`
   return {
     curl: `curl -X POST -H "Authorization: Bearer $INSI_API_KEY" ${url} \\

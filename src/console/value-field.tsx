@@ -3,18 +3,20 @@ import { useRef, useState } from 'preact/hooks'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { bytesOf } from '../client/bytes.ts'
 import type { EncodedValue } from '../client/bytes.ts'
+import type { RedisReply } from '../client/redis.ts'
 import type { StoredValue } from '../client/stored-entry.ts'
 import { Editor } from './editor.tsx'
 import { hexOf, indented } from './format.ts'
 import { jsonProblem } from './json-problem.ts'
 import { Button, CopyButton } from './parts.tsx'
+import { perIdentity, useIdentity } from './session.ts'
 
 export function ValueField({ text }: { readonly text: string }) {
   const [current, setCurrent] = useState(text)
   const area = useRef<HTMLDivElement>(null)
   const problem = jsonProblem(current)
   const format = (): void => {
-    const field = area.current?.querySelector('textarea')
+    const field = area.current?.querySelector<HTMLInputElement>('[name=value]')
     if (field === null || field === undefined) return
     field.value = indented(current)
     field.dispatchEvent(new Event('input', { bubbles: true }))
@@ -23,7 +25,7 @@ export function ValueField({ text }: { readonly text: string }) {
     <div
       ref={area}
       onInput={({ target }) =>
-        target instanceof HTMLTextAreaElement && target.name === 'value' && setCurrent(target.value)
+        target instanceof HTMLInputElement && target.name === 'value' && setCurrent(target.value)
       }
     >
       <Editor label="Value" name="value" text={text} marksProblem />
@@ -55,13 +57,17 @@ export interface FormDraft {
   readonly fields: Readonly<Record<string, string>>
   /** What the editor started with. Absent for a new key. */
   readonly start?: StoredValue | undefined
+  /** The value of a member that someone else has written since, and that the user was told about. Null if it was removed. */
+  readonly seen?: RedisReply
 }
 
-/** By form. The names include the tenant, because the next user of this tab may have another one. */
-export const drafts = new Map<string, FormDraft>()
+const draftsOf = perIdentity(() => new Map<string, FormDraft>())
+
+/** By form. */
+export const useDrafts = (): Map<string, FormDraft> => draftsOf(useIdentity())
 
 addEventListener('beforeunload', (event) => {
-  if (drafts.size > 0) event.preventDefault()
+  if (draftsOf.all().some(({ size }) => size > 0)) event.preventDefault()
 })
 
 const SHOWN_CHARS_MAX = 16_000

@@ -96,7 +96,7 @@ test('a hash shows the TTLs of its fields, and its own TTL can be set and remove
   await shows(page, 'user\tada')
   await press(page, 'Change TTL')
   await fillIn(page, { ttl: '0s' })
-  await shows(page, 'Enter a longer time')
+  await shows(page, 'enter a time above zero')
   await fillIn(page, { ttl: '30d' })
   await shows(page, 'Expires\nin 30d')
   await expectAccessibleOnPhone(page)

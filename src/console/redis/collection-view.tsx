@@ -2,11 +2,13 @@
 import { bytesOfKey } from '../../client/bytes.ts'
 import type { CollectionType } from '../../contract/collection-types.ts'
 import { closeKey } from '../address.ts'
-import { duration, number, ttlOf } from '../format.ts'
-import { FactList, FormButton, LabeledInput, Loading, Problem, useLoaded } from '../parts.tsx'
+import { AmountField, TTL, changesOf } from '../fields.tsx'
+import type { Fields } from '../fields.tsx'
+import { duration, number } from '../format.ts'
+import { FactList, FormButton, Loading, Problem, useLoaded } from '../parts.tsx'
 import type { Loaded } from '../parts.tsx'
 import { KINDS } from './collection-kinds.ts'
-import { send } from './commands.ts'
+import { useSend } from './commands.ts'
 import { useLiveReply } from './live-reply.ts'
 import { Members } from './members.tsx'
 import type { ViewProps } from './members.tsx'
@@ -20,8 +22,9 @@ export function CollectionView(props: ViewProps) {
 
 /** Follows a command whose only argument is the key. */
 function useFact<Fact>({ name, place }: ViewProps, commandName: string): Loaded<Fact> {
+  const send = useSend(place)
   const command = [commandName, bytesOfKey(name)]
-  const { error, reload, value } = useLoaded(() => send(place, command), [name, commandName])
+  const { error, reload, value } = useLoaded(() => send(command), [name, commandName])
   const live = useLiveReply(place, value === undefined ? undefined : command, reload)
   return { error, reload, value: (live ?? value) as Fact | undefined }
 }
@@ -29,16 +32,18 @@ function useFact<Fact>({ name, place }: ViewProps, commandName: string): Loaded<
 function Collection({ type, ...props }: ViewProps & { readonly type: CollectionType }) {
   const { mayWrite, name, place } = props
   const key = bytesOfKey(name)
+  const send = useSend(place)
   const length = useFact<number>(props, KINDS[type].length)
   const ttl = useFact<number>(props, 'PTTL')
-  const changeTtl = async (field: (name: string) => string): Promise<void> => {
-    const ttlMs = ttlOf(field('ttl'))
-    if (ttlMs === 0) throw new Error('This would delete all members at once. Enter a longer time.')
-    await send(place, ttlMs === null ? ['PERSIST', key] : ['PEXPIRE', key, Math.ceil(ttlMs)])
+  const changeTtl = async (field: Fields): Promise<void> => {
+    const { ttl: ttlMs } = changesOf(field, [TTL])
+    if (ttlMs === undefined) return
+    const reply = await send(ttlMs === null ? ['PERSIST', key] : ['PEXPIRE', key, ttlMs])
+    if (ttlMs !== null && reply === 0) throw new Error('This key does not exist anymore.')
     ttl.reload()
   }
   const remove = async (): Promise<void> => {
-    await send(place, ['DEL', key])
+    await send(['DEL', key])
     closeKey(place.page, name)
   }
   return (
@@ -50,10 +55,10 @@ function Collection({ type, ...props }: ViewProps & { readonly type: CollectionT
           ['Expires', expiryText(ttl.value)],
         ]}
       />
-      {mayWrite ? (
+      {mayWrite && ttl.value !== undefined ? (
         <div class="actions key-actions">
           <FormButton label="Change TTL" submit="Save" class="small secondary outline" action={changeTtl}>
-            <LabeledInput label="Expires in" name="ttl" placeholder="30m, 12h, 7d" />
+            <AmountField of={TTL} value={ttl.value < 0 ? null : ttl.value} placeholder="never, or 30m, 12h, 7d" />
             <p>Leave it empty to remove the TTL.</p>
           </FormButton>
           <FormButton

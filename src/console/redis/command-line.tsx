@@ -1,15 +1,18 @@
 // A window in which the user types Redis commands for the database that the page shows.
 import { useState } from 'preact/hooks'
-import { wordsOf } from '../../base/shell-quoted.ts'
+import { redisWordsOf } from '../../base/shell-quoted.ts'
+import { base64Of } from '../../client/bytes.ts'
+import { ClientError } from '../../client/errors.ts'
 import { numbered } from '../../client/redis.ts'
 import type { RedisReply } from '../../client/redis.ts'
 import type { Place } from '../databases.tsx'
 import { ActionForm, Button, Dialog, LabeledInput } from '../parts.tsx'
-import { numberOf, send, textOf } from './commands.ts'
+import { numberOf, textOf, useSend } from './commands.ts'
 
 const SHOWN_CHARS_MAX = 100_000
 
 export function CommandLine(place: Place) {
+  const send = useSend(place)
   const [isOpen, setOpen] = useState(false)
   const [shown, setShown] = useState('')
   /** What the command in the field would delete, while the user has not confirmed it. */
@@ -17,13 +20,13 @@ export function CommandLine(place: Place) {
   const database = `database ${numberOf(place)}`
   const run = async (field: (name: string) => string): Promise<void> => {
     setShown('')
-    const words = wordsOf(field('command'))
-    if (words === undefined) throw new Error('A quote is not closed.')
+    const words = redisWordsOf(atob(base64Of(field('command'))))
+    if (words === undefined) throw new Error('Close each quote, and put a space after it.')
     if (words.length === 0) return
     const target = { FLUSHDB: database, FLUSHALL: 'all databases' }[words[0]?.toUpperCase() ?? '']
     if (target !== undefined && target !== doomed) return setDoomed(target)
     setDoomed(undefined)
-    const text = linesOf(await send(place, words)).join('\n')
+    const text = linesOf(await send(words.map(argumentOf)).catch(errorReply)).join('\n')
     setShown(text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX)}\n… The rest is not shown.` : text)
   }
   return (
@@ -57,6 +60,17 @@ export function CommandLine(place: Place) {
       ) : null}
     </>
   )
+}
+
+/** A word has one character for each byte. */
+function argumentOf(word: string): string | Uint8Array {
+  return /^[ -~]*$/.test(word) ? word : Uint8Array.from(word, (char) => char.charCodeAt(0))
+}
+
+/** Someone who types a command wants to see its error as Redis words it. */
+function errorReply(error: unknown): string {
+  if (error instanceof ClientError && error.code === 'COMMAND_FAILED') return `(error) ${error.message}`
+  throw error
 }
 
 function linesOf(reply: RedisReply): string[] {

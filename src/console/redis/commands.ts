@@ -4,7 +4,7 @@ import { STANDARD_DATABASE } from '../../contract/limits.ts'
 import { scopeOf, spaceOf } from '../databases.tsx'
 import type { Place } from '../databases.tsx'
 import { hexOf } from '../format.ts'
-import { insi } from '../session.ts'
+import { useIdentity } from '../session.ts'
 
 /** Of a member. */
 export const SHOWN_CHARS_MAX = 10_000
@@ -12,14 +12,17 @@ export const SHOWN_CHARS_MAX = 10_000
 export const numberOf = (place: Place): number => scopeOf(place).db ?? STANDARD_DATABASE[spaceOf(place.page)]
 
 /** Each number has values and a cache, but commands reach only one of them. They must not change a key that the page does not show. */
-export async function send(place: Place, command: RedisCommand): Promise<RedisReply> {
+export function useSend(place: Place): (command: RedisCommand) => Promise<RedisReply> {
+  const { insi } = useIdentity()
   const space = spaceOf(place.page)
   const db = numberOf(place)
-  if (!textOf(await insi.redis(['CLIENT', 'INFO'], { db })).includes(` store=${space}`)) {
-    const other = space === 'cache' ? 'durable' : 'a cache'
-    throw new Error(`Redis commands cannot reach these keys, because their database ${db} is ${other}.`)
+  return async (command) => {
+    if (!textOf(await insi.redis(['CLIENT', 'INFO'], { db })).includes(` store=${space}`)) {
+      const other = space === 'cache' ? 'durable' : 'a cache'
+      throw new Error(`Redis commands cannot reach these keys, because their database ${db} is ${other}.`)
+    }
+    return insi.redis(command, { db })
   }
-  return insi.redis(command, { db })
 }
 
 export function textOf(reply: RedisReply | undefined): string {
@@ -27,7 +30,7 @@ export function textOf(reply: RedisReply | undefined): string {
   return Array.isArray(reply) ? reply.map(textOf).join(' ') : String(reply ?? '(nil)')
 }
 
-export function shortened(reply: RedisReply | undefined): string {
+export function shortened(reply: RedisReply | undefined, charsMax = SHOWN_CHARS_MAX): string {
   const text = textOf(reply)
-  return text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX)} …` : text
+  return text.length > charsMax ? `${text.slice(0, charsMax)} …` : text
 }

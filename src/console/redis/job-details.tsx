@@ -1,7 +1,8 @@
 // Makes the members of job queues readable: IDs link to their jobs, timestamps show their time, and stack traces have lines.
 import type { ComponentChildren } from 'preact'
+import { isJson } from '../../client/exact-json.ts'
 import { linkTo, useView } from '../address.ts'
-import { isJson, isTimestamp, time } from '../format.ts'
+import { isTimestamp, time } from '../format.ts'
 import { Formatted } from '../parts.tsx'
 
 /** Bull and BullMQ list IDs in PREFIX:QUEUE:STATE, and store each job in PREFIX:QUEUE:ID. */

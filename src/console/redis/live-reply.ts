@@ -2,10 +2,10 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { RedisCommand, RedisReply } from '../../client/redis.ts'
 import type { Place } from '../databases.tsx'
-import { useInterval, useLoaded, useVisibility } from '../parts.tsx'
+import { useLoaded, useVisibility } from '../parts.tsx'
 import type { Loaded } from '../parts.tsx'
-import { insi } from '../session.ts'
-import { numberOf, send } from './commands.ts'
+import { useIdentity } from '../session.ts'
+import { numberOf, useSend } from './commands.ts'
 
 const POLL_INTERVAL_MS = 3_000
 
@@ -18,6 +18,7 @@ export function useLiveReply(
   command: RedisCommand | undefined,
   reload: () => void,
 ): RedisReply | undefined {
+  const { insi } = useIdentity()
   const [live, setLive] = useState<{ readonly id: string; readonly reply: RedisReply }>()
   const id = JSON.stringify(command)
   const isVisible = useVisibility()
@@ -46,9 +47,7 @@ export function useLiveReply(
 }
 
 /** The reply to a command, which is sent again every few seconds. For commands that change too often to be followed. */
-export function usePolledReply(place: Place, command: RedisCommand | undefined): Loaded<RedisReply> {
-  const id = JSON.stringify(command)
-  const { error, reload, value } = useLoaded(async () => command && { id, reply: await send(place, command) }, [id])
-  useInterval(reload, POLL_INTERVAL_MS)
-  return { error, reload, value: value?.id === id ? value?.reply : undefined }
+export function usePolledReply(place: Place, command: RedisCommand | undefined): Loaded<RedisReply | undefined> {
+  const send = useSend(place)
+  return useLoaded(async () => command && send(command), [JSON.stringify(command)], { refreshMs: POLL_INTERVAL_MS })
 }

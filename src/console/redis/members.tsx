@@ -1,22 +1,23 @@
 // Shows the members of a collection page by page. They can be found, added, changed and removed.
 import { useState } from 'preact/hooks'
-import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { bytesOfKey } from '../../client/bytes.ts'
 import type { Value } from '../../client/bytes.ts'
 import type { RedisCommand, RedisReply } from '../../client/redis.ts'
 import type { Place } from '../databases.tsx'
-import { counted, duration, nameText, withLineEndings } from '../format.ts'
-import { Button, Filter, FormButton, LabeledInput, Problem, Table, saveFile, useLoaded } from '../parts.tsx'
+import { saveFile } from '../download.ts'
+import { counted, duration, nameText } from '../format.ts'
+import { Button, Filter, FormButton, Shown, Table, useLoaded } from '../parts.tsx'
 import { KINDS, PAGE } from './collection-kinds.ts'
 import type { CollectionKind, Member, MemberPage, Order } from './collection-kinds.ts'
-import { SHOWN_CHARS_MAX, send, shortened, textOf } from './commands.ts'
+import { SHOWN_CHARS_MAX, shortened, textOf, useSend } from './commands.ts'
 import { JobLink, MemberValue } from './job-details.tsx'
 import { useLiveReply, usePolledReply } from './live-reply.ts'
+import { AddButton, EditButton, SMALL } from './member-forms.tsx'
+import type { MemberProps } from './member-forms.tsx'
 import { EntryFields, EntryId } from './stream-details.tsx'
 
 /** A search stops after this many pages, and the user can continue it. */
 const SEARCHED_PAGES_MAX = 40
-const SMALL = 'small secondary outline'
 
 export interface ViewProps {
   readonly place: Place
@@ -38,6 +39,7 @@ interface MembersProps extends ViewProps {
 
 export function Members({ kind, mayWrite, name, onWritten, place }: MembersProps) {
   const key = bytesOfKey(name)
+  const send = useSend(place)
   const [wanted, setWanted] = useState('')
   const [chosenOrder, setOrder] = useState(kind.orders[0])
   /** Where the pages after the first begin, up to the one that is shown. */
@@ -52,7 +54,7 @@ export function Members({ kind, mayWrite, name, onWritten, place }: MembersProps
   }
   const read = async (from: string | null, count: number) => {
     const command = chosenOrder.read(key, from, count)
-    return { order: chosenOrder, from, count, text: wanted, command, reply: await send(place, command) }
+    return { order: chosenOrder, from, count, text: wanted, command, reply: await send(command) }
   }
   /** The first page that has a wanted member. */
   const find = async (signal: AbortSignal) => {
@@ -65,16 +67,17 @@ export function Members({ kind, mayWrite, name, onWritten, place }: MembersProps
       from = next
     }
   }
-  const { error, reload, value: found } = useLoaded(find, [wanted, chosenOrder, starts])
+  const loaded = useLoaded(find, [wanted, chosenOrder, starts])
+  const { reload, value: found } = loaded
   const reply = useLiveReply(place, found?.command, reload)
   const page = found && pageOf(reply ?? found.reply, found)
-  const write = async (command: RedisCommand, refusal = -1): Promise<void> => {
-    const outcome = await send(place, command)
+  const write = async (command: RedisCommand): Promise<RedisReply> => {
+    const outcome = await send(command)
     reload()
     onWritten()
-    if (outcome === refusal)
-      throw new Error(refusal === 0 ? 'It already exists.' : 'Someone has changed it in the meantime.')
+    return outcome
   }
+  const target = { kind, key, write, id: `${place.page}${place.db} ${name}` }
   const { members = [], next = null } = page ?? {}
   const ttlMsOf = useFieldTtls(place, key, kind === KINDS.hash ? members : [])
   return (
@@ -89,7 +92,7 @@ export function Members({ kind, mayWrite, name, onWritten, place }: MembersProps
             setStarts([])
           }}
         />
-        {mayWrite ? <AddButton kind={kind} add={(inputs) => write(kind.add(key, inputs), 0)} /> : null}
+        {mayWrite ? <AddButton target={target} /> : null}
       </div>
       {kind.orders.length === 1 ? null : (
         <div class="actions orders">
@@ -107,7 +110,7 @@ export function Members({ kind, mayWrite, name, onWritten, place }: MembersProps
           ))}
         </div>
       )}
-      <Problem error={error} />
+      <Shown of={loaded} what="members" />
       <Table label="Members" columns={kind.columns} hasActions={mayWrite}>
         {members.map((member, at) => (
           <tr key={member.name.length > SHOWN_CHARS_MAX ? at : String(member.name)} class="member">
@@ -122,13 +125,13 @@ export function Members({ kind, mayWrite, name, onWritten, place }: MembersProps
                 <Downloads reply={member.value} />
               </td>
             )}
-            {mayWrite ? <Actions kind={kind} member={member} collection={key} write={write} /> : null}
+            {mayWrite ? <Actions target={target} member={member} /> : null}
           </tr>
         ))}
       </Table>
       <div class="actions">
         <small role="status" class="dim">
-          {page === undefined ? 'Loading …' : `Page ${starts.length + 1}: ${counted(members.length, 'member')}`}
+          {page === undefined ? '' : `Page ${starts.length + 1}: ${counted(members.length, 'member')}`}
         </small>
         {starts.length === 0 ? null : (
           <Button label="Previous" class={SMALL} onClick={() => setStarts(starts.slice(0, -1))} />
@@ -182,35 +185,6 @@ function FieldTtl({ ttlMs }: { readonly ttlMs: number }) {
   return ttlMs < 0 ? null : <small class="dim note">expires in {duration(ttlMs)}</small>
 }
 
-interface AddProps {
-  readonly kind: CollectionKind
-  readonly add: (inputs: readonly string[]) => Promise<void>
-}
-
-function AddButton({ add, kind: { inputs, repeatsInputs = false } }: AddProps) {
-  const [rowCount, setRowCount] = useState(1)
-  const rows = Array.from({ length: rowCount }, (_, at) =>
-    inputs.map((input) => (at === 0 ? input : `${input} ${at + 1}`)),
-  )
-  const submit = (field: (name: string) => string): Promise<void> => {
-    const [first = [], ...others] = rows.map((names) => names.map(field))
-    const filled = others.filter((texts) => texts.join('') !== '')
-    return add([first, ...filled].flat())
-  }
-  return (
-    <FormButton label="Add" class="small" action={submit} onClose={() => setRowCount(1)}>
-      {rows.flat().map((input) => (
-        <LabeledInput key={input} label={input} name={input} spellcheck={false} />
-      ))}
-      {repeatsInputs ? (
-        <p>
-          <Button label="Another field" class={SMALL} onClick={() => setRowCount(rowCount + 1)} />
-        </p>
-      ) : null}
-    </FormButton>
-  )
-}
-
 /** Offers the strings that are too long to be shown. */
 function Downloads({ reply }: { readonly reply: RedisReply }) {
   const long = ([reply].flat() as Value[]).filter(({ length }) => length > SHOWN_CHARS_MAX)
@@ -223,39 +197,18 @@ function Downloads({ reply }: { readonly reply: RedisReply }) {
   )
 }
 
-interface ActionsProps {
-  readonly kind: CollectionKind
-  readonly collection: Uint8Array
-  readonly member: Member
-  readonly write: (command: RedisCommand) => Promise<void>
-}
-
-function Actions({ collection, kind: { change, columns, remove }, member, write }: ActionsProps) {
+function Actions({ member, target }: MemberProps) {
   // The page can load again while a window is open. The change is only for what the user saw when opening it.
   const [seen, setSeen] = useState(member)
   const { value } = seen
+  const remove = async (): Promise<void> => {
+    if ((await target.write(target.kind.remove(target.key, seen))) === -1)
+      throw new Error('Someone has changed it in the meantime.')
+  }
   return (
-    <td onClickCapture={({ target }) => (target as Element).closest('dialog') === null && setSeen(member)}>
-      {change === undefined || typeof value !== 'string' || value.length > PEER_VALUE_SIZE_BYTES_MAX ? null : (
-        <FormButton
-          label="Edit"
-          submit="Save"
-          class={SMALL}
-          action={(field) => write(change(collection, seen, withLineEndings(field('value'), value)))}
-        >
-          <label>
-            {columns[1]}
-            <textarea name="value" spellcheck={false} defaultValue={value} />
-          </label>
-        </FormButton>
-      )}
-      <FormButton
-        label="Remove"
-        submit="Remove this member"
-        class={SMALL}
-        isDangerous
-        action={() => write(remove(collection, seen))}
-      >
+    <td onClickCapture={() => setSeen(member)}>
+      <EditButton target={target} member={member} />
+      <FormButton label="Remove" submit="Remove this member" class={SMALL} isDangerous action={remove}>
         <p>
           <strong>{nameText(shortened(seen.name))}</strong>
         </p>

@@ -15,6 +15,9 @@ const SHOWN_GROUPS_MAX = 100
 const SHOWN_PENDING_MAX = 10
 /** No command lists only some of the consumers. */
 const LISTED_CONSUMERS_MAX = 200
+/** An entry that was removed stays pending until it is acknowledged. A script finds out which exist without sending their fields. */
+const COUNT_EACH =
+  "local counts = {} for at, id in ipairs(ARGV) do counts[at] = #redis.call('XRANGE', KEYS[1], id, id) end return counts"
 
 interface StreamProps {
   readonly place: Place
@@ -138,6 +141,8 @@ function Consumers({ group, place, stream }: GroupProps) {
 
 function PendingEntries({ group, place, stream }: GroupProps) {
   const { error, value } = usePolledReply(place, ['XPENDING', stream, group.name, '-', '+', SHOWN_PENDING_MAX])
+  const ids = ((value ?? []) as PendingEntry[]).map(([id]) => id)
+  const counts = usePolledReply(place, ids.length > 0 ? ['EVAL_RO', COUNT_EACH, 1, stream, ...ids] : undefined)
   if (error !== undefined) return <Problem error={error} />
   if (value === undefined) return <Loading what="pending entries" />
   return (
@@ -146,10 +151,13 @@ function PendingEntries({ group, place, stream }: GroupProps) {
         label={`Pending entries of ${nameText(shortened(group.name))}`}
         columns={['Pending entry', 'Consumer', 'Delivered']}
       >
-        {(value as PendingEntry[]).map(([id, consumer, idleMs, deliveryCount]) => (
+        {(value as PendingEntry[]).map(([id, consumer, idleMs, deliveryCount], at) => (
           <tr key={id}>
             <td>
               <EntryId id={id} />
+              {(counts.value as number[] | undefined)?.[at] === 0 ? (
+                <small class="dim note">removed from the stream</small>
+              ) : null}
             </td>
             <td>{nameText(shortened(consumer))}</td>
             <td class="line">

@@ -1,22 +1,27 @@
+import { escapeBytes } from '../../../src/base/escaped-bytes.ts'
 import { parseTime } from '../../../src/base/time-text.ts'
-import { exactTime, formatJson, withLineEndings } from '../../../src/console/format.ts'
-
-const MIXED = 'one\r\ntwo\nthree\r\n\rfour'
+import { ClientError } from '../../../src/client/errors.ts'
+import { errorNotice, escapedKey, exactTime, formatJson } from '../../../src/console/format.ts'
 
 test.each([
-  ['nothing', 'one\ntwo\nthree\n\nfour', MIXED],
-  ['the text of lines', 'ONE\ntwo\nthree\n\nFOUR', 'ONE\r\ntwo\nthree\r\n\rFOUR'],
-  ['a new first line', 'new\none\ntwo\nthree\n\nfour', `new\r\n${MIXED}`],
-  ['a new last line', 'one\ntwo\nthree\n\nfour\nnew', `${MIXED}\r\nnew`],
-  ['two places', 'one\nTWO\nthree\n\nnew\nfour', 'one\r\nTWO\nthree\r\n\rnew\r\nfour'],
-  ['a line less', 'one\nthree\n\nfour', 'one\r\nthree\r\n\rfour'],
-  ['no more lines', '', ''],
-])('the other line endings remain after a change to %s', (_, typed, expected) => {
-  expect(withLineEndings(typed, MIXED)).toBe(expected)
+  [
+    'Invalid JSON payload for txn: then[0]: "ttl_ms" must be between 1 and 86400000',
+    '“Expires in” must be between 1ms and 1d',
+  ],
+  ['"key_name" must have at most 128 characters', '“Name” must have at most 128 characters'],
+  ['Bad Request: key_name is missing from request', '“Name” cannot be empty'],
+  ['Invalid request body: "max_upload_bytes" must not be negative', '“Max upload” must not be negative'],
+  [
+    'Value is too large: 3145728 bytes. The limit is 1048576 bytes',
+    'Value is too large: 3.0 MiB. The limit is 1.0 MiB',
+  ],
+  ['ERR value is not a valid float (user_script:1)', 'value is not a valid float'],
+])('the error %s is shown in the words of the screen', (message, shown) => {
+  expect(errorNotice(new ClientError('INVALID_FIELD', message))).toBe(shown)
 })
 
-test('lines of a new text end as they were typed', () => {
-  expect(withLineEndings('one\ntwo', '')).toBe('one\ntwo')
+test.each(['C:\\x41b', '\\x', 'a\\x', '\\\\xff\\x5c', 'C:\\users\\é'])('the key %s is what was typed', (text) => {
+  expect(escapedKey(text)).toBe(escapeBytes(Buffer.from(text)))
 })
 
 test('deeply nested JSON is not indented, because it would consist of billions of spaces', () => {
