@@ -84,7 +84,7 @@ export class Blobs extends Resource {
   async get(key: string, options: ReadOptions = {}): Promise<StoredFile | undefined> {
     requireKey(key)
     const found = await orMissing(this.http.open(BLOBS.get, { key }, options))
-    return found && new StoredFile(found, found.headers)
+    return found && new StoredFile(whole(found, sizeIn(found.headers)), found.headers)
   }
 
   /**
@@ -250,6 +250,19 @@ function bodyOf(content: FileContent, givenSize: number | string | null = null):
   return { size: content.size ?? size, isRepeatable: canRepeat(content), stream: () => content.stream() }
 }
 
+const sizeIn = (headers: Answer['headers']): number =>
+  Number(headers[FILE_SIZE_HEADER.toLowerCase()] ?? headers['content-length'])
+
+/** A proxy can end a cut response like a whole one. */
+async function* whole(chunks: AsyncIterable<Uint8Array>, sizeBytes: number): AsyncGenerator<Uint8Array, void> {
+  let missingBytes = sizeBytes
+  for await (const chunk of chunks) {
+    missingBytes -= chunk.length
+    yield chunk
+  }
+  if (missingBytes > 0) throw new ClientError('CONNECTION_LOST', 'The file ended before it was complete')
+}
+
 /** A downloaded file. It can be read in several ways, like the Response of fetch(), but only once. */
 export class StoredFile implements AsyncIterable<Uint8Array> {
   /** The media type, such as `image/png`. */
@@ -263,7 +276,7 @@ export class StoredFile implements AsyncIterable<Uint8Array> {
 
   constructor(chunks: AsyncIterable<Uint8Array>, headers: Answer['headers']) {
     this.type = String(headers['content-type'] ?? '')
-    this.size = Number(headers[FILE_SIZE_HEADER.toLowerCase()] ?? headers['content-length'])
+    this.size = sizeIn(headers)
     this.headers = headers
     this.#chunks = chunks
   }

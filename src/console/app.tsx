@@ -91,7 +91,7 @@ function App() {
           This page may be outdated: {messageOf(error)}
         </p>
       )}
-      <WorkList ownerId={user.id} />
+      <WorkList user={user} />
       {isLeaving ? null : <Content user={user} />}
     </Fragment>
   )

@@ -1,21 +1,25 @@
 // Deletes, exports or expires many keys at once. Says first how many there are, and then how far it is.
+import type { ComponentChildren } from 'preact'
 import { useRef, useState } from 'preact/hooks'
-import { isTooLargeForProxy } from '../client/errors.ts'
-import { sizeText } from '../client/monitoring.ts'
+import { ClientError, isTooLargeForProxy } from '../client/errors.ts'
 import { batchInParts } from '../client/transactions.ts'
 import type { Operation } from '../client/transactions.ts'
+import type { ErrorCode } from '../contract/errors.ts'
+import { EXPORT_END } from '../contract/export-format.ts'
 import { BATCH_COMMANDS_MAX, STANDARD_DATABASE, TXN_OPERATIONS_MAX } from '../contract/limits.ts'
 import { useView } from './address.ts'
 import { scopeOf, spaceOf } from './databases.tsx'
 import type { Place } from './databases.tsx'
-import { counted, nameText, nounOf, ttlOf } from './format.ts'
+import { download } from './download.ts'
+import { AmountField, TTL, amountOf } from './fields.tsx'
+import { counted, nameText, nounOf, number } from './format.ts'
 import { filterText, queryOf } from './key-filter.ts'
 import type { Row } from './key-filter.ts'
 import { keysUnder } from './key-tree.ts'
 import type { ListKeys } from './key-tree.ts'
-import { LabeledInput, FormButton, Problem, useLoaded, saveFile } from './parts.tsx'
-import { insi, unless } from './session.ts'
-import { announce } from './undo.tsx'
+import { FormButton, Shown, useLoaded } from './parts.tsx'
+import { unless } from './session.ts'
+import type { Work } from './work.tsx'
 
 const BATCH_KEYS = Math.min(1_000, BATCH_COMMANDS_MAX)
 
@@ -26,56 +30,111 @@ interface BulkProps {
 }
 
 /** All keys that the user has chosen, including those in folders. */
-async function keysOf({ chosen, list }: BulkProps, signal: AbortSignal): Promise<readonly string[]> {
-  const keys: string[] = []
+async function keysOf(
+  { chosen, list }: BulkProps,
+  signal: AbortSignal,
+  onProgress: (count: number) => void,
+): Promise<readonly string[]> {
+  const keys = new Set<string>()
   for (const { isFolder, path } of chosen) {
-    if (!isFolder) keys.push(path)
-    else for await (const page of keysUnder(list, path, signal)) for (const key of page) keys.push(key)
+    if (!isFolder) keys.add(path)
+    else
+      for await (const page of keysUnder(list, path, signal)) {
+        for (const key of page) keys.add(key)
+        onProgress(keys.size)
+      }
   }
-  return [...new Set(keys)]
+  return [...keys]
+}
+
+/** Calls `onDone`, which clears the choice, unless the user has chosen something else while the action was running. */
+function useDone({ chosen, onDone }: BulkProps): () => void {
+  const latest = useRef(chosen)
+  latest.current = chosen
+  return () => {
+    const now = latest.current
+    if (now.length === chosen.length && now.every((row, at) => row === chosen[at])) onDone()
+  }
+}
+
+/** The keys that one window has counted, and what has become of them. Trying again continues with those that are left. */
+interface Tally {
+  readonly left: Set<string>
+  readonly count: number
+  doneCount: number
+  skippedCount: number
+}
+
+/** What a step gets besides its keys. */
+interface Step extends Pick<Work, 'insi' | 'signal'> {
+  readonly field: (name: string) => string
+  /** Notes that keys are done with. */
+  readonly settle: (keys: readonly string[], end: 'done' | 'skipped') => void
 }
 
 interface ActionProps extends BulkProps {
   readonly label: string
+  /** As in `Deleted 3 keys. Skipped 1 key that had changed.` */
+  readonly words: readonly [done: string, skipped: string]
   readonly isDangerous?: boolean
   readonly hint?: string | undefined
   /** Another field of the form. */
-  readonly field?: { readonly label: string; readonly name: string; readonly placeholder: string }
-  /** Handles up to BATCH_KEYS keys. `previous` is the last key of the batch before. */
-  readonly step: (keys: readonly string[], field: (name: string) => string, previous?: string) => Promise<void>
-  readonly finish?: () => void
+  readonly field?: ComponentChildren
+  /** How many keys a step gets. */
+  readonly stepKeys?: number
+  /** Settles at least one of the keys, or throws. The others come again. */
+  readonly step: (keys: readonly string[], step: Step) => Promise<void>
 }
 
-export function BulkAction({ field, finish, hint, label, onDone, step, ...props }: ActionProps) {
-  const [keys, setKeys] = useState<readonly string[]>()
-  const [doneCount, setDoneCount] = useState(0)
-  const run = async (valueOf: (name: string) => string): Promise<void> => {
-    // What is done remains done, so trying again continues.
-    for (let from = doneCount; from < (keys?.length ?? 0); from += BATCH_KEYS) {
-      await step(keys?.slice(from, from + BATCH_KEYS) ?? [], valueOf, keys?.[from - 1])
-      setDoneCount(Math.min(from + BATCH_KEYS, keys?.length ?? 0))
-    }
-    finish?.()
-    onDone()
-  }
-  const count = keys?.length ?? 0
+export function BulkAction({ field, hint, label, step, stepKeys = BATCH_KEYS, words, ...props }: ActionProps) {
+  const [{ tally }, setTally] = useState<{ readonly tally?: Tally }>({})
   const view = useView()
   const [noun, filter] = [nounOf(view['page']), filterText(queryOf(view))]
+  const done = useDone(props)
+  const run = async (valueOf: (name: string) => string, { insi, report, signal }: Work): Promise<string> => {
+    if (tally === undefined) throw new Error(`The ${noun}s have not been counted yet.`)
+    const { count, left } = tally
+    const skipped = (): string =>
+      tally.skippedCount === 0 ? '' : ` Skipped ${counted(tally.skippedCount, noun)} that ${words[1]}.`
+    const settle: Step['settle'] = (keys, end) => {
+      for (const key of keys) left.delete(key)
+      tally[`${end}Count`] += keys.length
+      report(`${words[0]} ${number(tally.doneCount)} of ${counted(count, noun)}.${skipped()}`, 1 - left.size / count)
+    }
+    try {
+      settle([], 'done')
+      for (let rest = [...left]; rest.length > 0; rest = [...left])
+        for (let from = 0; from < rest.length; from += stepKeys) {
+          signal.throwIfAborted()
+          await step(rest.slice(from, from + stepKeys), { insi, signal, settle, field: valueOf })
+        }
+    } finally {
+      // The button shows how many are left.
+      setTally((now) => ({ ...now }))
+    }
+    done()
+    return `${words[0]} ${counted(tally.doneCount, noun)}.${skipped()}`
+  }
+  const leftCount = tally?.left.size ?? 0
   return (
     <FormButton
       label={label}
+      title={`${label}: ${choiceText(props.chosen, noun)}`}
       class="small secondary outline"
-      submit={keys === undefined ? label : `${label} ${counted(count, noun)}`}
-      isDisabled={keys === undefined}
+      submit={tally === undefined ? label : `${label} ${field === undefined ? '' : 'of '}${counted(leftCount, noun)}`}
+      isDisabled={leftCount === 0}
       isDangerous={props.isDangerous === true}
+      canStop
       action={run}
-      onClose={() => {
-        setKeys(undefined)
-        setDoneCount(0)
-      }}
-      progress={<progress aria-label="Progress" value={doneCount} max={count} />}
+      onClose={() => setTally({})}
     >
-      <Count {...props} onDone={onDone} noun={noun} onCounted={setKeys} />
+      <Count
+        {...props}
+        noun={noun}
+        onCounted={(keys) =>
+          setTally({ tally: { left: new Set(keys), count: keys.length, doneCount: 0, skippedCount: 0 } })
+        }
+      />
       {filter === '' ? null : <p>Filter: {filter}</p>}
       {props.isDangerous === true ? (
         <p>
@@ -84,9 +143,19 @@ export function BulkAction({ field, finish, hint, label, onDone, step, ...props 
       ) : hint === undefined ? null : (
         <p>{hint}</p>
       )}
-      {field === undefined ? null : <LabeledInput {...field} required />}
+      {field}
     </FormButton>
   )
+}
+
+/** Example: `session:`, or `2 keys and 1 group`. */
+function choiceText(chosen: readonly Row[], noun: string): string {
+  const [first] = chosen
+  if (first !== undefined && chosen.length === 1) return first.path
+  const groupCount = chosen.filter(({ isFolder }) => isFolder).length
+  return [counted(chosen.length - groupCount, noun), counted(groupCount, 'group')]
+    .filter((text) => !text.startsWith('0 '))
+    .join(' and ')
 }
 
 function Count({
@@ -94,23 +163,18 @@ function Count({
   onCounted,
   ...props
 }: BulkProps & { readonly noun: string; readonly onCounted: (keys: readonly string[]) => void }) {
-  const { error, value } = useLoaded(async (signal) => {
-    const keys = await keysOf(props, signal)
+  const loaded = useLoaded(async (signal, show: (text: string) => void) => {
+    const keys = await keysOf(props, signal, (count) => show(`Counting … ${counted(count, noun)} so far`))
+    // The next window must not get these keys.
+    signal.throwIfAborted()
     onCounted(keys)
-    return keys
+    if (keys.length <= 1) return keys[0] ?? `These ${noun}s no longer exist.`
+    return `${counted(keys.length, noun)}, from ${keys[0]} to ${keys.at(-1)}`
   }, [])
-  const [first = ''] = value ?? []
   return (
-    <>
-      <Problem error={error} />
-      <p role="status">
-        {value === undefined
-          ? 'Counting …'
-          : value.length === 1
-            ? nameText(first)
-            : nameText(`${counted(value.length, noun)}, from ${first} to ${value.at(-1) ?? ''}`)}
-      </p>
-    </>
+    <Shown of={loaded} what={`${noun}s`}>
+      {(text) => <p role="status">{nameText(text)}</p>}
+    </Shown>
   )
 }
 
@@ -121,26 +185,27 @@ interface StoreActionsProps extends BulkProps, Place {
 /** What can be done with many values or cache entries. */
 export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps) {
   const scope = { ...scopeOf({ page, db }), space: spaceOf(page) } as const
-  const counts = useRef({ deleted: 0, skipped: 0 }).current
   const revisions = new Map(
     props.chosen.flatMap(({ entry, path }) => (entry === undefined ? [] : [[path, entry.revision]])),
   )
   /** Deletes the keys that are still as the user saw them. If one has changed, halving the list finds it. */
-  const deleteUnchanged = async (keys: readonly string[]): Promise<void> => {
+  const deleteUnchanged = async (keys: readonly string[], step: Step): Promise<void> => {
     if (keys.length === 0) return
+    step.signal.throwIfAborted()
     const compare = keys.map((key) => ({ op: 'revision', ...scope, key, revision: revisions.get(key) ?? 0 }) as const)
     const then = keys.map((key) => ({ op: 'delete', ...scope, key }) as const)
     const outcome =
       keys.length > TXN_OPERATIONS_MAX
         ? undefined
-        : await insi.transactions
-            .txn({ compare, then })
-            .catch((error: unknown) =>
-              isTooLargeForProxy(error) && keys.length > 1 ? undefined : unless('TOO_MUCH_STORED_DATA')(error),
-            )
-    if (outcome?.succeeded === true) counts.deleted += keys.length
-    else if (keys.length === 1) counts.skipped += 1
-    else for (const half of [keys.slice(0, keys.length >> 1), keys.slice(keys.length >> 1)]) await deleteUnchanged(half)
+        : await step.insi.transactions.txn({ compare, then }).catch((error: unknown) => {
+            if (keys.length === 1) throw error
+            return isTooLargeForProxy(error) ? undefined : unless('TOO_MUCH_STORED_DATA')(error)
+          })
+    if (outcome?.succeeded === true) step.settle(keys, 'done')
+    else if (keys.length === 1) step.settle(keys, 'skipped')
+    else
+      for (const half of [keys.slice(0, keys.length >> 1), keys.slice(keys.length >> 1)])
+        await deleteUnchanged(half, step)
   }
   return (
     <>
@@ -149,30 +214,31 @@ export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps
           <BulkAction
             {...props}
             label="Delete"
+            words={['Deleted', 'had changed']}
             isDangerous
             hint={
               props.chosen.some(({ isFolder }) => isFolder)
-                ? 'Groups are deleted with all of their keys.'
+                ? 'Keys that are added to a group from now on are kept.'
                 : 'Keys that have changed since you chose them are skipped.'
             }
-            step={async (keys) => {
-              await deleteUnchanged(keys.filter((key) => revisions.has(key)))
+            step={async (keys, step) => {
+              await deleteUnchanged(
+                keys.filter((key) => revisions.has(key)),
+                step,
+              )
               const inFolders = keys.filter((key) => !revisions.has(key))
-              await runAll(inFolders.map((key) => ({ op: 'delete', ...scope, key })))
-              counts.deleted += inFolders.length
-            }}
-            finish={() => {
-              const skipped = counts.skipped === 0 ? '' : ` Skipped ${counted(counts.skipped, 'key')} that had changed.`
-              announce(`Deleted ${counted(counts.deleted, 'key')}.${skipped}`)
+              await runBatch(inFolders, (key) => ({ op: 'delete', ...scope, key }), step)
             }}
           />
           <BulkAction
             {...props}
             label="Set TTL"
-            field={{ label: 'Expire in', name: 'ttl', placeholder: '30m, 12h, 7d' }}
-            step={async (keys, field) => {
-              const ttlMs = ttlOf(field('ttl'))
-              await runAll(keys.map((key) => ({ op: 'expire', ...scope, key, ttlMs })))
+            words={['Set the TTL of', 'no longer existed']}
+            field={<AmountField of={TTL} placeholder="30m, 12h, 7d, or never" />}
+            step={async (keys, step) => {
+              if (step.field(TTL.name).trim() === '') throw new Error('Enter a time such as 30m, or “never”.')
+              const ttlMs = amountOf(step.field, TTL)
+              await runBatch(keys, (key) => ({ op: 'expire', ...scope, key, ttlMs }), step)
             }}
           />
         </>
@@ -182,57 +248,57 @@ export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps
   )
 }
 
-/** The file is only saved once the export is complete. */
-function ExportAction({ chosen, db, onDone, page }: BulkProps & Place) {
-  const [sizeBytes, setSizeBytes] = useState(0)
-  const running = useRef<AbortController>(undefined)
-  const run = async (): Promise<void> => {
+/** Leaves the keys unsettled that did not fit into the batch. Throws if none did. */
+async function runBatch(
+  keys: readonly string[],
+  operationOf: (key: string) => Operation,
+  { insi, settle }: Step,
+): Promise<void> {
+  if (keys.length === 0) return
+  const results = await batchInParts(insi.transactions, keys.map(operationOf))
+  const done = keys.filter((_, at) => results[at]?.ok === true)
+  const gone = keys.filter((_, at) => results[at]?.errorType === 'KEY_NOT_FOUND')
+  if (done.length + gone.length === 0)
+    throw new ClientError(results[0]?.errorType as ErrorCode, results[0]?.message ?? '')
+  settle(done, 'done')
+  settle(gone, 'skipped')
+}
+
+function ExportAction({ db, page, ...props }: BulkProps & Place) {
+  const { chosen } = props
+  const done = useDone(props)
+  const run = async (_field: unknown, work: Work): Promise<string> => {
     const space = spaceOf(page)
-    const { signal } = (running.current = new AbortController())
-    const chunks = insi.export({
+    const chunks = work.insi.export({
       spaces: [space],
       db: scopeOf({ page, db }).db ?? STANDARD_DATABASE[space],
       keyEncoding: 'escaped',
       // The server ignores one star at the end of a prefix.
       prefixes: chosen.flatMap(({ isFolder, path }) => (isFolder ? `${path}*` : [])),
       keys: chosen.flatMap(({ isFolder, path }) => (isFolder ? [] : path)),
-      signal,
+      signal: work.signal,
     })
-    // Browsers can move a blob to the disk.
-    let file = new Blob()
-    for await (const chunk of chunks) {
-      file = new Blob([file, chunk as Uint8Array<ArrayBuffer>])
-      setSizeBytes(file.size)
+    // The last line, which has the count, comes by itself.
+    let last: Uint8Array | undefined
+    const noted = async function* (): AsyncGenerator<Uint8Array> {
+      for await (last of chunks) yield last
     }
-    saveFile(`${page}.ndjson`, file)
-    onDone()
+    const saved = await download(work, `${page}.ndjson`, noted())
+    done()
+    const { entries } = EXPORT_END.fromWire(JSON.parse(new TextDecoder().decode(last)))
+    return `Exported ${counted(entries, 'key')}. ${saved}`
   }
-  const groupCount = chosen.filter(({ isFolder }) => isFolder).length
-  const parts = [counted(chosen.length - groupCount, 'key'), counted(groupCount, 'group')]
   return (
     <FormButton
       label="Export"
+      title={`Export: ${choiceText(chosen, 'key')}`}
       class="small secondary outline"
+      canStop
       action={run}
-      onClose={() => {
-        running.current?.abort()
-        setSizeBytes(0)
-      }}
-      progress={<p role="status">{sizeText(sizeBytes)}</p>}
     >
       <p>
-        The file has {parts.filter((text) => !text.startsWith('0 ')).join(' and ')} at one moment, with collections and
-        TTLs. <code>insic import</code> reads it.
+        The file has these keys at one moment, with collections and TTLs. <code>insic import</code> reads it.
       </p>
     </FormButton>
   )
-}
-
-/** Repeats the operations that did not fit into a batch. Throws if one fails, unless its key is gone. */
-async function runAll(operations: readonly Operation[]): Promise<void> {
-  if (operations.length === 0) return
-  const results = await batchInParts(insi.transactions, operations)
-  const rest = operations.filter((_, at) => results[at]?.ok !== true && results[at]?.errorType !== 'KEY_NOT_FOUND')
-  if (rest.length === operations.length) throw new Error(results[0]?.message)
-  await runAll(rest)
 }

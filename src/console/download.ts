@@ -1,14 +1,16 @@
 // Saves files on the user's computer. What takes time is only saved once all of it has arrived.
 import { sizeText } from '../client/monitoring.ts'
+import { nameText } from './format.ts'
 import type { Work } from './work.tsx'
 
 /** Browsers can move a blob to the disk, so no more than this stays in the page's memory. */
 const PART_BYTES = 8 * 1024 * 1024
 
+/** `name` can be a key. Only `/` separates folders in it, because times have colons. */
 export function saveFile(name: string, ...content: readonly BlobPart[]): void {
   const link = document.createElement('a')
   link.href = URL.createObjectURL(new Blob([...content]))
-  link.download = name
+  link.download = name.split('/').findLast((part) => part !== '') ?? 'download'
   link.click()
   URL.revokeObjectURL(link.href)
 }
@@ -42,5 +44,5 @@ export async function download(
     throw error
   }
   saveFile(name, ...parts, new Blob(pending))
-  return `Saved ${name} (${sizeText(sizeBytes)}).`
+  return `Saved ${nameText(name)} (${sizeText(sizeBytes)}).`
 }

@@ -1,42 +1,51 @@
-// Shows the files, and uploads files that are dropped or chosen.
-import { useEffect, useState } from 'preact/hooks'
-import { ClientError } from '../client/errors.ts'
+// Shows the files, and the selected one.
+import { useEffect, useRef, useState } from 'preact/hooks'
 import { sizeText } from '../client/monitoring.ts'
-import { BLOBS, FILE_SIZE_HEADER } from '../contract/blob-routes.ts'
-import { linkTo, open, useView } from './address.ts'
+import { closeKey, linkTo, useView } from './address.ts'
 import { BulkAction } from './bulk.tsx'
+import { firstPrefixOf, useReach } from './databases.tsx'
+import { download } from './download.ts'
 import { Editor } from './editor.tsx'
 import { indented, nameText } from './format.ts'
-import type { Row } from './key-filter.ts'
 import { KeyBrowser, useLevel, useSizes } from './key-list.tsx'
 import { folderOf } from './key-tree.ts'
 import type { ListKeys, ListRows } from './key-tree.ts'
-import { Button, Empty, FormButton, Problem, useLoaded, saveFile } from './parts.tsx'
-import { BASE_URL, consoleKey, insi, may } from './session.ts'
-import type { Identity } from './session.ts'
+import { Button, Empty, FormButton, Problem, Shown, useInterval, useLoaded } from './parts.tsx'
+import type { Loaded } from './parts.tsx'
+import { hasKey, hasPrefix, reachUnder } from './reach.ts'
+import { unless, useIdentity } from './session.ts'
+import type { PageProps } from './session.ts'
+import { Upload } from './upload.tsx'
 import { BinaryValue } from './value-field.tsx'
+import { startWork } from './work.tsx'
 
 const PREVIEW_BYTES_MAX = 16 * 1024 * 1024
+const REFRESH_INTERVAL_MS = 3_000
+/** Each file needs a request, and a browser has six connections. */
+const DELETED_AT_ONCE = 4
 const page = 'files'
 
-const list: ListKeys = (prefix, options) => insi.blobs.keys(prefix, options)
-const listRows: ListRows = async (prefix, options) => {
-  const { blobs, next } = await insi.blobs.entries(prefix, options)
-  return {
-    rows: blobs.map(({ key, size }) => ({ path: key, isFolder: false, sizeBytes: size })),
-    hasMore: next !== null,
+export function FilesPage({ identity: { insi } }: PageProps) {
+  const [readable, writable] = [useReach(page, 'read'), useReach(page, 'write')]
+  const { key, prefix = firstPrefixOf(readable) } = useView()
+  // The server ignores one star at the end of a prefix.
+  const list: ListKeys = (start, options) => insi.blobs.keys(`${start}*`, options)
+  const listRows: ListRows = async (start, options) => {
+    const { blobs, next } = await insi.blobs.entries(`${start}*`, options)
+    return {
+      rows: blobs.map(({ key: path, size }) => ({ path, isFolder: false, sizeBytes: size })),
+      hasMore: next !== null,
+    }
   }
-}
-
-export function FilesPage({ identity }: { readonly identity: Identity }) {
-  const { key, prefix = identity.keyPrefixes?.[0] ?? '' } = useView()
   const level = useLevel({ page, list, listRows }, prefix)
+  useInterval(level.refresh, REFRESH_INTERVAL_MS)
   const count = useSizes(insi.blobs, page, prefix)
+  const [version, setVersion] = useState(0)
   const reload = (): void => {
     level.reload()
     count.refresh()
+    setVersion((before) => before + 1)
   }
-  const mayWrite = may(identity, 'write')
   return (
     <KeyBrowser
       source={{ page, list }}
@@ -45,20 +54,30 @@ export function FilesPage({ identity }: { readonly identity: Identity }) {
       selected={key}
       level={level}
       count={count}
-      create={mayWrite ? <Upload folder={folderOf(prefix)} onDone={reload} /> : null}
+      create={
+        <Upload
+          folders={reachUnder(writable, hasPrefix(writable, folderOf(prefix)) ? folderOf(prefix) : prefix).prefixes}
+          onChange={reload}
+        />
+      }
       actions={(chosen, done) =>
-        mayWrite ? (
+        chosen.every(({ isFolder, path }) => (isFolder ? hasPrefix : hasKey)(writable, path)) ? (
           <BulkAction
             label="Delete"
+            words={['Deleted', 'no longer existed']}
             isDangerous
             list={list}
             chosen={chosen}
-            hint={
-              chosen.some(({ isFolder }) => isFolder)
-                ? 'Each selected group is deleted completely, including files uploaded since this count.'
-                : undefined
-            }
-            step={(keys, _field, previous) => deleteFiles(keys, chosen, previous)}
+            stepKeys={DELETED_AT_ONCE}
+            step={async (keys, step) => {
+              const deletions = keys.map(async (one) => {
+                const revision = await step.insi.blobs.delete(one).catch(unless('KEY_NOT_FOUND'))
+                step.settle([one], revision === undefined ? 'skipped' : 'done')
+              })
+              // After a failure, the others must still be counted.
+              await Promise.allSettled(deletions)
+              await Promise.all(deletions)
+            }}
             onDone={() => {
               done()
               reload()
@@ -68,115 +87,94 @@ export function FilesPage({ identity }: { readonly identity: Identity }) {
       }
       empty={<Empty title="There are no files here yet." />}
     >
-      {key === undefined ? null : <FileDetail key={key} name={key} mayDelete={mayWrite} onDeleted={reload} />}
-    </KeyBrowser>
-  )
-}
-
-interface UploadState {
-  readonly uploading?: string
-  /** Files whose names are taken. They are replaced only if the user agrees. */
-  readonly existing: readonly File[]
-  /** What went wrong, by file. */
-  readonly failures: readonly (readonly [name: string, error: unknown])[]
-}
-
-const IDLE: UploadState = { existing: [], failures: [] }
-
-function Upload({ folder, onDone }: { readonly folder: string; readonly onDone: () => void }) {
-  const [{ existing, failures, uploading }, setState] = useState(IDLE)
-  const upload = async (files: readonly File[], mayReplace = false): Promise<void> => {
-    let outcome = IDLE
-    for (const file of files) {
-      const key = folder + file.name
-      setState({ ...outcome, uploading: `Uploading ${file.name} (${sizeText(file.size)}) …` })
-      try {
-        const [found] = mayReplace ? [] : await insi.blobs.keys(key, { limit: 1 })
-        if (found === key) outcome = { ...outcome, existing: [...outcome.existing, file] }
-        // Otherwise, a key that was just deleted could not be used again for a while.
-        else await insi.blobs.set(key, file, { overwrite: true })
-      } catch (error) {
-        outcome = { ...outcome, failures: [...outcome.failures, [file.name, error]] }
-      }
-      onDone()
-    }
-    setState(outcome)
-  }
-  return (
-    <>
-      {existing.length === 0 || uploading !== undefined ? null : (
-        <p role="status" class="notice">
-          {existing.length === 1 ? 'This file exists already: ' : 'These files exist already: '}
-          {existing.map(({ name }) => nameText(name)).join(', ')}{' '}
-          <Button label="Replace" class="small" onClick={() => void upload(existing, true)} />{' '}
-          <Button label="Keep" class="small secondary" onClick={() => setState(IDLE)} />
-        </p>
+      {key === undefined ? null : (
+        <FileDetail key={key} name={key} version={version} mayDelete={hasKey(writable, key)} onDeleted={reload} />
       )}
-      {failures.map(([name, error]) => (
-        <Problem key={name} about={name} error={error} />
-      ))}
-      <label
-        class="drop"
-        onDragOver={(event) => event.preventDefault()}
-        onDrop={(event) => {
-          event.preventDefault()
-          void upload([...(event.dataTransfer?.files ?? [])])
-        }}
-      >
-        {uploading ?? 'Drop files here, or click to choose'}
-        <input
-          type="file"
-          multiple
-          class="hidden"
-          onChange={({ currentTarget }) => {
-            void upload([...(currentTarget.files ?? [])])
-            // Otherwise, choosing the same file again would not be a change.
-            currentTarget.value = ''
-          }}
-        />
-      </label>
-    </>
+    </KeyBrowser>
   )
 }
 
 interface DetailProps {
   readonly name: string
+  /** Increases when this page has changed a file. */
+  readonly version: number
   readonly mayDelete: boolean
   readonly onDeleted: () => void
 }
 
-function FileDetail({ mayDelete, name, onDeleted }: DetailProps) {
-  const { error, value: content } = useLoaded((signal) => contentOf(name, PREVIEW_BYTES_MAX, signal), [name])
-  const [failure, setFailure] = useState<unknown>()
-  const save = async (): Promise<void> => {
-    const whole = await contentOf(name, Number.POSITIVE_INFINITY)
-    if (whole !== null) saveFile(name.slice(folderOf(name).length), whole)
+const MISSING = 'This file does not exist. It may have been deleted.'
+
+interface OpenFile {
+  readonly type: string
+  readonly size: number
+  /** Absent if it is too large to show. */
+  readonly content?: Blob
+}
+
+/** Follows a file, which is null while it does not exist. Its content is only read again when it has changed. */
+function useFile(name: string, version: number): Loaded<OpenFile | null> {
+  const { blobs } = useIdentity().insi
+  const readable = useReach(page, 'read')
+  const known = useRef<{ readonly stamp: string; readonly file: OpenFile | null }>(undefined)
+  const read = async (signal: AbortSignal): Promise<OpenFile | null> => {
+    const leaving = new AbortController()
+    const file = await blobs.get(name, { signal: AbortSignal.any([signal, leaving.signal]) })
+    if (file === undefined) return null
+    const { size, type } = file
+    if (size <= PREVIEW_BYTES_MAX) return { size, type, content: await file.blob() }
+    leaving.abort()
+    return { size, type }
   }
-  const remove = async (): Promise<void> => {
-    await insi.blobs.delete(name)
-    open({ page, prefix: folderOf(name) })
-    onDeleted()
+  // A token for a single file cannot list it.
+  const mayList = hasPrefix(readable, name)
+  const load = async (signal: AbortSignal): Promise<OpenFile | null> => {
+    if (!mayList) return read(signal)
+    const stamp = JSON.stringify((await blobs.entries(`${name}*`, { limit: 1, signal })).blobs)
+    if (known.current?.stamp !== stamp) known.current = { stamp, file: await read(signal) }
+    return known.current.file
   }
+  const loaded = useLoaded(load, [], { refreshMs: mayList ? REFRESH_INTERVAL_MS : undefined })
+  useEffect(() => void (version > 0 && loaded.reload()), [version])
+  return loaded
+}
+
+function FileDetail(props: DetailProps) {
+  const { key: _, ...listView } = useView()
+  const mayRead = hasKey(useReach(page, 'read'), props.name)
   return (
     <>
-      <a href={linkTo({ page })} class="back">
+      <a href={linkTo(listView)} class="back">
         ← Files
       </a>
-      <h2>{nameText(name)}</h2>
-      <Problem error={failure ?? error} />
-      {content === undefined ? null : content === null ? (
-        <p class="dim">Too large to show here.</p>
-      ) : (
-        <Preview name={name} content={content} />
-      )}
+      <h2>{nameText(props.name)}</h2>
+      {mayRead ? <ReadableFile {...props} /> : <Problem error={new Error('Your API key may not read this file.')} />}
+    </>
+  )
+}
+
+function ReadableFile({ mayDelete, name, onDeleted, version }: DetailProps) {
+  const identity = useIdentity()
+  const { blobs } = identity.insi
+  const save = (): void => {
+    startWork(identity, { title: `Download ${name}`, canStop: true }, async (work) => {
+      const file = await blobs.get(name, { signal: work.signal })
+      if (file === undefined) throw new Error(MISSING)
+      return download(work, name, file, file.size)
+    })
+  }
+  const remove = async (): Promise<void> => {
+    await blobs.delete(name)
+    closeKey(page, name)
+    onDeleted()
+  }
+  const show = ({ content, size, type }: OpenFile) => (
+    <>
+      {content === undefined ? <p class="dim">Too large to show here.</p> : <Preview name={name} content={content} />}
+      <p class="dim">
+        {type}, {sizeText(size)}
+      </p>
       <div class="actions">
-        <Button
-          label="Download"
-          onClick={() => {
-            setFailure(undefined)
-            save().catch(setFailure)
-          }}
-        />
+        <Button label="Download" onClick={save} />
         {mayDelete ? (
           <FormButton label="Delete" class="secondary outline" title={`Delete ${name}?`} isDangerous action={remove}>
             <p>This cannot be undone.</p>
@@ -184,6 +182,11 @@ function FileDetail({ mayDelete, name, onDeleted }: DetailProps) {
         ) : null}
       </div>
     </>
+  )
+  return (
+    <Shown of={useFile(name, version)} what="the file">
+      {(file) => (file === null ? <Empty title={MISSING} /> : show(file))}
+    </Shown>
   )
 }
 
@@ -197,23 +200,14 @@ function Preview({ content, name }: { readonly content: Blob; readonly name: str
   }, [content])
   const [kind] = content.type.split('/')
   const text = bytes === undefined ? null : previewText(bytes)
+  if (kind === 'image') return <img src={url} alt={name} />
+  if (kind === 'audio' || kind === 'video') return <video src={url} controls />
+  if (bytes === undefined) return null
+  if (text === null) return <BinaryValue bytes={bytes} />
   return (
-    <>
-      {kind === 'image' ? (
-        <img src={url} alt={name} />
-      ) : kind === 'audio' || kind === 'video' ? (
-        <video src={url} controls />
-      ) : bytes === undefined ? null : text === null ? (
-        <BinaryValue bytes={bytes} />
-      ) : (
-        <figure class="value">
-          <Editor label="Content" text={indented(text)} />
-        </figure>
-      )}
-      <p class="dim">
-        {content.type}, {sizeText(content.size)}
-      </p>
-    </>
+    <figure class="value">
+      <Editor label="Content" text={indented(text)} />
+    </figure>
   )
 }
 
@@ -224,38 +218,4 @@ function previewText(bytes: Uint8Array): string | null {
   } catch {
     return null
   }
-}
-
-/** The content of a file, with the media type that was stored with it. Null if it is larger than `sizeBytesMax`. */
-async function contentOf(name: string, sizeBytesMax: number, signal: AbortSignal | null = null): Promise<Blob | null> {
-  const response = await fetch(`${BASE_URL}${BLOBS.get.path}?key=${encodeURIComponent(name)}`, {
-    headers: { authorization: consoleKey() },
-    signal,
-  })
-  if (response.status === 404) throw new Error('This file does not exist. It may have been deleted.')
-  if (!response.ok) throw new Error('The file could not be read. Try again in a moment.')
-  if (Number(response.headers.get(FILE_SIZE_HEADER) ?? response.headers.get('content-length')) > sizeBytesMax) {
-    await response.body?.cancel()
-    return null
-  }
-  return response.blob()
-}
-
-/** A chosen folder is deleted as a whole, which needs far fewer requests. */
-async function deleteFiles(
-  keys: readonly string[],
-  chosen: readonly Row[],
-  previous: string | undefined,
-): Promise<void> {
-  const batch = new Set(keys)
-  for (const { isFolder, path } of chosen) {
-    if (!isFolder && batch.has(path)) await insi.blobs.delete(path).catch(unlessGone)
-    // An earlier batch has already deleted this folder.
-    if (previous?.startsWith(path) === true) continue
-    if (isFolder && keys.some((key) => key.startsWith(path))) while (!(await insi.blobs.deleteRange(path)).done);
-  }
-}
-
-function unlessGone(error: unknown): void {
-  if (!(error instanceof ClientError) || error.code !== 'KEY_NOT_FOUND') throw error
 }

@@ -1,10 +1,10 @@
 // Small components that all pages share.
 import type { ComponentChildren, InputHTMLAttributes } from 'preact'
-import { useCallback, useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
-import { ClientError } from '../client/errors.ts'
+import { useCallback, useContext, useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { EntityInsight } from '../contract/insight-routes.ts'
 import { errorNotice, formatJson, nameText } from './format.ts'
 import { oneAtATime } from './one-at-a-time.ts'
+import { ShownIdentity } from './session.ts'
 import { Progress, leave, startWork } from './work.tsx'
 import type { Outcome, Run, Work } from './work.tsx'
 
@@ -123,18 +123,10 @@ export function useInterval(action: () => void, intervalMs: number | undefined):
   }, [action, intervalMs])
 }
 
-/** Dispatched when a request shows that the user is no longer signed in, for example because the API key was deleted. */
-export const SIGNED_OUT = 'insi-signed-out'
-
-export function Problem({ about, error }: { readonly about?: string; readonly error: unknown }) {
-  const isSignedOut = error instanceof ClientError && error.code === 'AUTHENTICATION_FAILED'
-  useEffect(() => {
-    if (isSignedOut) dispatchEvent(new Event(SIGNED_OUT))
-  }, [isSignedOut])
+export function Problem({ error }: { readonly error: unknown }) {
   if (error === undefined || error === null) return null
   return (
     <p role="alert" class="problem">
-      {about === undefined ? null : <strong>{nameText(about)}: </strong>}
       {errorNotice(error)}
     </p>
   )
@@ -231,6 +223,7 @@ interface FormProps {
 export function ActionForm(props: FormProps & { readonly onState?: (state: Run['state']) => void }) {
   const [{ run }, setRun] = useState<{ readonly run?: Run }>({})
   const latest = useRef<Run>(undefined)
+  const identity = useContext(ShownIdentity)
   useLayoutEffect(() => () => latest.current && leave(latest.current), [])
   const isBusy = run?.state === 'running'
   const submit = (event: SubmitEvent): void => {
@@ -243,6 +236,7 @@ export function ActionForm(props: FormProps & { readonly onState?: (state: Run['
       props.onState?.(one.state)
     }
     latest.current = startWork(
+      identity,
       { title: props.title ?? props.label, canStop: props.canStop, typed: textsIn(form) },
       async (work) => props.action((name) => fields[name] ?? '', work),
       show,

@@ -4,16 +4,17 @@ import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import type { AdminClient } from '../client/admin-client.ts'
 import { ClientError, isErrorReply } from '../client/errors.ts'
 import { errorNotice, nameText } from './format.ts'
-import { insi } from './session.ts'
+import { ShownIdentity, clientsOf, perIdentity } from './session.ts'
+import type { Identity } from './session.ts'
 
 /** Most forms are done within this time, and a progress bar would only flicker. */
 const QUICK_MS = 700
 
 /** What an action gets. */
 export interface Work {
-  /** The client of the identity that began it. Use no other after the first `await`. */
+  /** The client of the identity that began it. */
   readonly insi: AdminClient
-  /** Aborted by Stop, and when that identity leaves. A write that is aborted can still take effect, so check it between writes. */
+  /** Aborted by Stop, and when the session ends. A write that is aborted can still take effect, so check it between writes. */
   readonly signal: AbortSignal
   /** Says how far it is, such as `Deleted 1,000 of 2,500 keys.` The last text stays if it fails or is stopped. */
   readonly report: (progress: ComponentChildren, share?: number) => void
@@ -32,7 +33,8 @@ interface WorkOptions {
 }
 
 export interface Run extends WorkOptions {
-  readonly owner: string
+  /** Absent while signing in. */
+  readonly identity: Identity | undefined
   readonly stopping: AbortController
   state: 'running' | 'done' | 'stopped' | 'failed' | 'unknown'
   /** The progress, and after a success the outcome. */
@@ -46,31 +48,33 @@ export interface Run extends WorkOptions {
   isLeaving?: boolean
 }
 
-const runs = new Set<Run>()
+const runsOf = perIdentity(() => new Set<Run>())
+const running = new Set<Run>()
 const listeners = new Set<() => void>()
-let owner = ''
 
 function changed(): void {
   for (const listener of listeners) listener()
 }
 
 addEventListener('beforeunload', (event) => {
-  if ([...runs].some(({ state }) => state === 'running')) event.preventDefault()
+  if (running.size > 0) event.preventDefault()
 })
 
 /** Starts an action, and shows it in the list. `onEnd` is for a form that shows it instead, until it calls `leave`. */
 export function startWork(
+  identity: Identity | undefined,
   options: WorkOptions,
   action: (work: Work) => Promise<Outcome>,
   onEnd?: (run: Run) => void,
 ): Run {
   const run: Run = {
     ...options,
-    owner,
+    identity,
     stopping: new AbortController(),
     state: 'running',
     hasForm: onEnd !== undefined,
   }
+  const runs = identity && runsOf(identity)
   const { signal } = run.stopping
   const report: Work['report'] = (text, share) => {
     if (run.state === 'running') Object.assign(run, { text, share })
@@ -78,20 +82,22 @@ export function startWork(
   }
   const finish = async (): Promise<void> => {
     try {
-      run.text = (await action({ insi, signal, report })) ?? undefined
+      run.text = (await action({ insi: (identity ?? clientsOf()).insi, signal, report })) ?? undefined
       run.state = 'done'
     } catch (error) {
       if (signal.aborted && error === signal.reason) run.state = 'stopped'
       else Object.assign(run, { state: isUnknown(error) ? 'unknown' : 'failed', error })
     }
+    running.delete(run)
     const { hasForm, isLeaving = false, state, text } = run
     // A form closes after a success, which is enough unless there is more to say. It shows every other end itself.
-    if (state === 'done' ? text === undefined && (hasForm || isLeaving) : hasForm) runs.delete(run)
+    if (state === 'done' ? text === undefined && (hasForm || isLeaving) : hasForm) runs?.delete(run)
     run.hasForm = false
     if (hasForm) onEnd?.(run)
     changed()
   }
-  runs.add(run)
+  runs?.add(run)
+  running.add(run)
   void finish()
   changed()
   return run
@@ -108,21 +114,20 @@ export const isUnknown = (error: unknown): boolean =>
   (error instanceof ClientError && error.code === 'OUTCOME_UNKNOWN') || isErrorReply(error, 'outcomeUnknown')
 
 /** Renders the component again whenever an action makes progress. */
-function useRuns(): readonly Run[] {
+function useChanges(): void {
   const [, setCount] = useState(0)
   useLayoutEffect(() => {
     const listener = (): void => setCount((count) => count + 1)
     listeners.add(listener)
     return () => void listeners.delete(listener)
   }, [])
-  return [...runs]
 }
 
 const ENDS = { running: '', done: '', stopped: 'Stopped.', failed: '', unknown: 'The outcome is unknown.' }
 
 /** How far an action is or got, and its Stop button. */
 export function Progress({ run }: { readonly run: Run }) {
-  useRuns()
+  useChanges()
   const { canStop = false, share, state, stopping, text } = run
   const [isQuick, setQuick] = useState(true)
   useEffect(() => {
@@ -152,29 +157,26 @@ export function Progress({ run }: { readonly run: Run }) {
   )
 }
 
-/** The actions of whoever is signed in. They are stopped when that user leaves, and no other user sees them. */
-export function WorkList({ ownerId }: { readonly ownerId: string }) {
-  useLayoutEffect(() => {
-    owner = ownerId
-    return () => {
-      for (const run of runs) if (run.owner === ownerId) run.stopping.abort()
-      owner = ''
-    }
-  }, [ownerId])
-  const shown = useRuns().filter((run) => run.owner === ownerId && !run.hasForm)
+/** The actions of whoever is signed in, also those in the tenants that root has opened. They are stopped when the session ends. */
+export function WorkList({ user }: { readonly user: Identity }) {
+  useChanges()
+  useLayoutEffect(() => () => running.forEach(({ stopping }) => stopping.abort()), [])
+  const shown = runsOf.all().flatMap((runs) => [...runs].filter(({ hasForm }) => !hasForm))
   return (
     <section class="work" aria-label="Actions">
       {shown.map((run) => (
-        <Item key={run} run={run} />
+        <ShownIdentity.Provider key={run} value={run.identity}>
+          <Item run={run} user={user} />
+        </ShownIdentity.Provider>
       ))}
     </section>
   )
 }
 
-function Item({ run }: { readonly run: Run }) {
-  const { error, state, title, typed = [] } = run
+function Item({ run, user }: { readonly run: Run; readonly user: Identity }) {
+  const { error, identity = user, state, title, typed = [] } = run
   const dismiss = (): void => {
-    runs.delete(run)
+    runsOf(identity).delete(run)
     changed()
   }
   return (
@@ -185,6 +187,7 @@ function Item({ run }: { readonly run: Run }) {
         </button>
       )}
       <strong>{nameText(title)}</strong>
+      {identity.id !== user.id ? <small class="dim"> in {nameText(identity.entity)}</small> : null}
       <Progress run={run} />
       {error === undefined ? null : <p role="alert">{errorNotice(error)}</p>}
       {state === 'running' || state === 'done' || typed.length === 0 ? null : (

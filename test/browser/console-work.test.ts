@@ -85,13 +85,14 @@ test('the text of a new key is still there after the session has ended and the u
   await becomes('it is created', async () => (await insi.values.get('pasted')) === 'a long text')
 })
 
-test('the text of a new key is discarded when its window is closed', async () => {
+test('the text of a new key is discarded when the user says so', async () => {
   const page = await opened('#page=values')
   await press(page, 'New key')
   await type(page, 'value', 'a long text')
   await insi.values.set('from-elsewhere', 'one')
   await shows(page, 'from-elsewhere')
   await page.run("document.querySelector('dialog').close()")
+  await press(page, 'Discard')
   await becomes(
     'the window is closed',
     async () => (await page.run("return document.querySelector('dialog')")) === null,

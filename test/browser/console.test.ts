@@ -132,6 +132,8 @@ test('a download that fails says why', async () => {
   await insi.blobs.set('gone.txt', 'content')
   const page = await signedIn(key, 'node0', '#page=files&key=gone.txt')
   await shows(page, 'content')
+  // The page would otherwise notice the deletion by itself, and remove the button.
+  await page.run("Object.defineProperty(document, 'hidden', { value: true })")
   await insi.blobs.delete('gone.txt')
   await press(page, 'Download')
   await shows(page, 'This file does not exist.')

@@ -10,11 +10,11 @@ import { useIdentity } from '../session.ts'
 import { startWork } from '../work.tsx'
 
 export function BackupButton() {
-  const { impatient } = useIdentity()
+  const identity = useIdentity()
   const backUp = (): void => {
     const name = `insi-${new Date(clusterNowMs()).toISOString().slice(0, 16).replaceAll(':', '')}.insi`
-    startWork({ title: 'Back up the cluster', canStop: true }, (work) =>
-      download(work, name, verifiedBackup(impatient, work.signal)),
+    startWork(identity, { title: 'Back up the cluster', canStop: true }, (work) =>
+      download(work, name, verifiedBackup(identity.impatient, work.signal)),
     )
   }
   return <Button label="Back up now" onClick={backUp} />
