@@ -62,8 +62,8 @@ test('a key that was used once in a minute does not look unused', async () => {
 test('the age of a slow command does not depend on the clock of the browser', async () => {
   await runSlowScript('report')
   const page = await opened(key, 'page=activity&show=slow', 'const now = Date.now; Date.now = () => now() + 72e6')
-  await shows(page, 'Longest run')
-  expect(await textOf(page)).not.toContain('20h ago')
+  await shows(page, 'These commands and requests')
+  expect(await textOf(page)).not.toMatch(/\dh ago/)
 })
 
 test('a restricted key is led to its latency and slow commands, and causes no refusal on the way', async () => {
