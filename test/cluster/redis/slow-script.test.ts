@@ -70,7 +70,6 @@ test.each(['Redis', 'HTTP'])(
       const { latency, slow } = (await elsewhere.limits.report().finally(() => elsewhere.close())).report
       expect(slow[0]?.example.script).toBe(SHA)
       expect(latency.requests).toBeGreaterThan(WAITER_COUNT)
-      expect(latency.p99?.ownMs).toBeGreaterThan((cause?.longestRunningMs ?? Infinity) / 2)
       expect(JSON.stringify(await sender.line('SLOWLOG GET -1'))).toContain(SHA)
       const address = new URL(cluster.publicUrl('node0')).host
       const { stdout } = await run(

@@ -112,7 +112,10 @@ test('nor does one that reads slowly', async () => {
   await client.send('SET', 'large', 'x'.repeat(500_000))
   const socket = connectSocket(node.port, '127.0.0.1').pause()
   socket.write(`AUTH ${key}\r\n${'GET large\r\n'.repeat(60)}QUIT\r\n`)
-  await eventually('replies wait', async () => /oll=1/.test(String(await client.line('CLIENT LIST'))) || undefined)
+  await eventually(
+    'replies wait',
+    async () => /oll=1/.test(JSON.stringify(await client.line('CLIENT LIST'))) || undefined,
+  )
   aheadMs += LONG_MS
   await once(socket.resume(), 'close')
 
