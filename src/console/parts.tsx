@@ -1,6 +1,7 @@
 // Small components that all pages share.
 import type { ComponentChildren, InputHTMLAttributes } from 'preact'
 import { useCallback, useContext, useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
+import type { Quota } from '../client/quotas.ts'
 import type { EntityInsight } from '../contract/insight-routes.ts'
 import { errorNotice, formatJson, nameText } from './format.ts'
 import { oneAtATime } from './one-at-a-time.ts'
@@ -483,10 +484,13 @@ interface UsageMeterProps {
   readonly format: (value: number) => string
 }
 
-/** How much of a quota is used, as text and as a bar. */
 export function UsageMeter({ format, of: { limits, usage }, resource, title }: UsageMeterProps) {
-  const used = usage[resource]
   const limit = limits[resource === 'events' ? 'eventsPerDay' : resource]
+  return <QuotaMeter title={title} used={usage[resource]} limit={limit} format={format} />
+}
+
+/** How much of a quota is used, as text and as a bar. */
+export function QuotaMeter({ format, limit, title, used }: Quota) {
   if (limit === null) return <>{format(used)}</>
   return (
     <>

@@ -1,7 +1,7 @@
 // tenant limits --report: shows a tenant how much of its quotas is left, and why its requests are refused or slow.
 import { secondText } from '../../base/time-text.ts'
 import { describeLatency } from '../../client/activity.ts'
-import { sizeText } from '../../client/monitoring.ts'
+import { countText, quotasOf } from '../../client/quotas.ts'
 import { LimitsClient } from '../../client/tenants.ts'
 import { OWN_LIMITS } from '../../contract/report-route.ts'
 import type { TenantReport } from '../../contract/report-route.ts'
@@ -27,27 +27,16 @@ export async function showReport(context: CommandContext): Promise<void> {
   )
 }
 
-const numberText = (amount: number): string => amount.toLocaleString('en-US')
 const utcText = (time: string): string => secondText(Date.parse(time))
 
-function quotaLines({ limits, usage }: UsageAndLimits, { rates }: TenantReport): Line[] {
-  const row = (title: string, used: number, limit: number | null, text = numberText): string[] =>
-    limit === null
-      ? [title, text(used), 'unlimited', '-']
-      : [title, text(used), text(limit), text(Math.max(0, limit - used))]
+function quotaLines(found: UsageAndLimits, report: TenantReport): Line[] {
   return tableLines(
     ['QUOTA', 'USED', 'LIMIT', 'LEFT'],
-    [
-      row('Disk', usage.diskBytes, limits.diskBytes, sizeText),
-      row('Cache', usage.memoryBytes, limits.memoryBytes, sizeText),
-      row('Events in 24 hours', usage.events, limits.eventsPerDay),
-      row('Subscribers', usage.subscribers, limits.subscribers),
-      row('Data requests a second', rates.dataRequestsPerSecond, limits.dataRequestsPerSecond),
-      row('Event requests a second', rates.eventRequestsPerSecond, limits.eventRequestsPerSecond),
-      ...(rates.key === null
-        ? []
-        : [row('Requests a second of this API key', rates.key.requestsPerSecond, rates.key.limit)]),
-    ],
+    quotasOf(found, report).map(({ format, limit, title, used }) => [
+      title,
+      format(used),
+      ...(limit === null ? ['unlimited', '-'] : [format(limit), format(Math.max(0, limit - used))]),
+    ]),
   )
 }
 
@@ -57,7 +46,7 @@ function refusalLines({ refusals, since }: TenantReport): Line[] {
     ...(refusals.length === 0 ? ['None were counted.'] : []),
     ...refusals.flatMap(({ cause, count, hint, lastAt, lastRequest, limit }) =>
       [
-        `${cause}${limit === null ? '' : ` (${limit})`}: ${numberText(count)}, last at ${utcText(lastAt)} (${lastRequest})`,
+        `${cause}${limit === null ? '' : ` (${limit})`}: ${countText(count)}, last at ${utcText(lastAt)} (${lastRequest})`,
         `  ${hint}`,
       ].map(singleLine),
     ),
