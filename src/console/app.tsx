@@ -17,7 +17,7 @@ import { nameText } from './format.ts'
 import { CachePage, ValuesPage } from './key-values-page.tsx'
 import { ApiKeysPage } from './keys-page.tsx'
 import { OperatorsPage } from './admin/operators-page.tsx'
-import { ActionForm, Button, FormWindows, Problem, useLoaded } from './parts.tsx'
+import { ActionForm, Button, FormWindows, Problem, Shown, useLoaded } from './parts.tsx'
 import { mayUse } from './reach.ts'
 import { ShownIdentity, may, openTenant, showIdentity } from './session.ts'
 import type { Identity } from './session.ts'
@@ -104,15 +104,17 @@ function Content({ user }: { readonly user: Identity }) {
 
 /** Shows root the data of a tenant. */
 function Tenant({ id, root }: { readonly id: string; readonly root: Identity }) {
-  const { error, value: identity } = useLoaded((signal) => openTenant(root, id, signal), [id])
+  const loaded = useLoaded((signal) => openTenant(root, id, signal), [id])
+  const identity = loaded.value
   return (
     <>
       <p class="path">
         <a href={linkTo({ page: 'tenants', tenant: '' })}>← all tenants</a>
         {identity === undefined ? null : <strong>{nameText(identity.entity)}</strong>}
       </p>
-      <Problem error={error} />
-      {identity === undefined ? null : <Pages identity={identity} />}
+      <Shown of={loaded} what="the tenant">
+        {(opened) => <Pages identity={opened} />}
+      </Shown>
     </>
   )
 }

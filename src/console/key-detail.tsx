@@ -12,8 +12,7 @@ import { saveFile } from './download.ts'
 import { AmountField, TTL, amountOf, changesOf } from './fields.tsx'
 import type { Fields } from './fields.tsx'
 import { duration, nameText, time } from './format.ts'
-import { folderOf } from './key-tree.ts'
-import { ActionForm, Button, Empty, FactList, FormButton, Problem, Shown, Snippets, useLoaded } from './parts.tsx'
+import { ActionForm, Button, Empty, FactList, FormButton, Shown, Snippets, useLoaded } from './parts.tsx'
 import type { Facts } from './parts.tsx'
 import { CollectionView } from './redis/collection-view.tsx'
 import { may, unless, useIdentity } from './session.ts'
@@ -22,6 +21,7 @@ import { snippetsOf } from './snippets.ts'
 import { useDrafts, Value, ValueField, valueOf } from './value-field.tsx'
 import type { FormDraft } from './value-field.tsx'
 import { ValueWriter } from './value-writes.ts'
+import { startWork } from './work.tsx'
 
 interface DetailProps extends Place {
   readonly name: string
@@ -81,16 +81,18 @@ interface StringProps {
 }
 
 function StringView({ entry, mayWrite, name, onEdit, place }: StringProps) {
-  const writer = new ValueWriter(useIdentity(), place, name)
-  const [failure, setFailure] = useState<unknown>()
+  const identity = useIdentity()
+  const remove = (): void =>
+    void startWork(identity, { title: `Delete ${name}` }, () => new ValueWriter(identity, place, name).delete())
   const sizeBytes = useMemo(() => bytesOf(entry).length, [entry])
   const mayEdit = mayWrite && isText(entry) && sizeBytes <= PEER_VALUE_SIZE_BYTES_MAX
   const canUndo = sizeBytes <= VALUE_BYTES_MAX_DEFAULT
   const deleteButton = canUndo ? (
-    <Button label="Delete" class="secondary outline" onClick={() => void writer.delete().catch(setFailure)} />
+    <Button label="Delete" class="secondary outline" onClick={remove} />
   ) : (
     <FormButton
       label="Delete"
+      title={`Delete ${name}?`}
       submit="Delete this value"
       class="secondary outline"
       isDangerous
@@ -105,16 +107,11 @@ function StringView({ entry, mayWrite, name, onEdit, place }: StringProps) {
   )
   return (
     <>
-      <Problem error={failure} />
       <Value entry={entry} />
       <FactList facts={factsOf(entry, sizeBytes)} />
       <div class="actions">
         {mayEdit ? <Button label="Edit" onClick={onEdit} /> : null}
-        <Button
-          label="Download"
-          class="secondary outline"
-          onClick={() => saveFile(name.slice(folderOf(name).length), bytesOf(entry))}
-        />
+        <Button label="Download" class="secondary outline" onClick={() => saveFile(name, bytesOf(entry))} />
         {mayWrite ? deleteButton : null}
       </div>
     </>

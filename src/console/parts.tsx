@@ -5,8 +5,8 @@ import type { Quota } from '../client/quotas.ts'
 import type { EntityInsight } from '../contract/insight-routes.ts'
 import { errorNotice, formatJson, nameText } from './format.ts'
 import { oneAtATime } from './one-at-a-time.ts'
-import { ShownIdentity } from './session.ts'
-import { Progress, leave, startWork } from './work.tsx'
+import { ShownIdentity, useIdentity } from './session.ts'
+import { Progress, leave, startWork, textKeeperOf } from './work.tsx'
 import type { Outcome, Run, Work } from './work.tsx'
 
 const COPIED_SHOWN_MS = 1_500
@@ -270,10 +270,11 @@ function fieldsOf(form: HTMLFormElement): Readonly<Record<string, string>> {
   return Object.fromEntries([...new FormData(form)].map(([name, one]) => [name, typeof one === 'string' ? one : '']))
 }
 
-const TEXT_FIELDS = 'textarea, input:not([type]), input[type=text], input[type=number]'
+/** The hidden one belongs to an editor. */
+const TEXT_FIELDS = 'textarea, input[type=hidden][aria-label], input:not([type]), input[type=text], input[type=number]'
 
 /** The texts in a form, with their labels. */
-function textsIn(form: HTMLFormElement): [label: string, text: string][] {
+function textsIn(form: Element): [label: string, text: string][] {
   return [...form.querySelectorAll<HTMLInputElement>(TEXT_FIELDS)]
     .filter(({ value }) => value !== '')
     .map(({ ariaLabel, labels, name, value }) => [ariaLabel ?? labels?.[0]?.firstChild?.textContent ?? name, value])
@@ -326,12 +327,23 @@ export function FormWindows() {
   return <FormWindow key={shown.id} {...shown} onClose={close} />
 }
 
-/** Asks before it discards what the user has typed. */
-function FormWindow({ form, hasDraft, onClose }: OpenWindow & { readonly onClose: () => void }) {
+/** Asks before it discards what the user has typed. If it is removed without asking, as when the session ends, the list of work keeps that. */
+function FormWindow({ form, hasDraft, ...props }: OpenWindow & { readonly onClose: () => void }) {
   const { label, submit = label, title = label } = form
   const state = useRef({ hasTyped: hasDraft, isBusy: false }).current
   const [isAsking, setAsking] = useState(false)
   const hasUnsent = (): boolean => state.hasTyped && !state.isBusy
+  const onClose = (): void => {
+    state.hasTyped = false
+    props.onClose()
+  }
+  const identity = useIdentity()
+  const area = useRef<HTMLDivElement>(null)
+  useLayoutEffect(() => {
+    const [keep, fields] = [textKeeperOf(identity), area.current]
+    // A form with `onInput` has its own drafts.
+    return () => void (hasUnsent() && fields && !form.onInput && keep({ title, typed: textsIn(fields) }))
+  }, [])
   useListener(window, 'beforeunload', (event) => hasUnsent() && event.preventDefault())
   useListener(window, 'hashchange', () => hasUnsent() || onClose())
   const mayClose = (): boolean => {
@@ -346,9 +358,7 @@ function FormWindow({ form, hasDraft, onClose }: OpenWindow & { readonly onClose
           <Button label="Keep editing" class="small secondary" onClick={() => setAsking(false)} />
         </p>
       ) : null}
-      <div
-        onInput={({ target }) => (state.hasTyped ||= (target as Element).matches(`${TEXT_FIELDS}, [contenteditable]`))}
-      >
+      <div ref={area} onInput={({ target }) => (state.hasTyped ||= (target as Element).matches(TEXT_FIELDS))}>
         <ActionForm
           {...form}
           label={submit}

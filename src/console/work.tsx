@@ -36,7 +36,7 @@ export interface Run extends WorkOptions {
   /** Absent while signing in. */
   readonly identity: Identity | undefined
   readonly stopping: AbortController
-  state: 'running' | 'done' | 'stopped' | 'failed' | 'unknown'
+  state: 'running' | 'done' | 'stopped' | 'failed' | 'unknown' | 'unsent'
   /** The progress, and after a success the outcome. */
   text?: ComponentChildren
   /** From 0 to 1. */
@@ -44,8 +44,8 @@ export interface Run extends WorkOptions {
   error?: unknown
   /** While its form shows it, the list does not. */
   hasForm: boolean
-  /** Whether its form has only just gone. An action can remove its own form just before it ends. */
-  isLeaving?: boolean
+  /** Whether its form went away while it was running. */
+  isLeft?: boolean
 }
 
 const runsOf = perIdentity(() => new Set<Run>())
@@ -89,9 +89,9 @@ export function startWork(
       else Object.assign(run, { state: isUnknown(error) ? 'unknown' : 'failed', error })
     }
     running.delete(run)
-    const { hasForm, isLeaving = false, state, text } = run
-    // A form closes after a success, which is enough unless there is more to say. It shows every other end itself.
-    if (state === 'done' ? text === undefined && (hasForm || isLeaving) : hasForm) runs?.delete(run)
+    const { hasForm, isLeft = false, state, text } = run
+    // The page shows a success well enough, unless there is more to say. A form shows every other end itself.
+    if (state === 'done' ? text === undefined && !isLeft : hasForm) runs?.delete(run)
     run.hasForm = false
     if (hasForm) onEnd?.(run)
     changed()
@@ -105,9 +105,19 @@ export function startWork(
 
 /** Hands an action over to the list, because its form is gone. */
 export function leave(run: Run): void {
-  Object.assign(run, { hasForm: false, isLeaving: true })
-  setTimeout(() => (run.isLeaving = false))
+  run.hasForm = false
+  // An action can remove its own form just before it ends.
+  setTimeout(() => (run.isLeft = true))
   changed()
+}
+
+/** Returns a function that puts typed text into the list. Get it in advance, so that it does nothing after the user has signed out. */
+export function textKeeperOf(identity: Identity): (options: WorkOptions) => void {
+  const runs = runsOf(identity)
+  return (options) => {
+    runs.add({ ...options, identity, stopping: new AbortController(), state: 'unsent', hasForm: false })
+    changed()
+  }
 }
 
 export const isUnknown = (error: unknown): boolean =>
@@ -123,7 +133,14 @@ function useChanges(): void {
   }, [])
 }
 
-const ENDS = { running: '', done: '', stopped: 'Stopped.', failed: '', unknown: 'The outcome is unknown.' }
+const ENDS = {
+  running: '',
+  done: '',
+  stopped: 'Stopped.',
+  failed: '',
+  unknown: 'The outcome is unknown.',
+  unsent: 'This was not sent.',
+}
 
 /** How far an action is or got, and its Stop button. */
 export function Progress({ run }: { readonly run: Run }) {

@@ -55,6 +55,14 @@ async function closeWindow(page: Page): Promise<void> {
   await holds(page, "document.querySelector('dialog') === null")
 }
 
+/** Types at the beginning of the first field of a hash. */
+async function editField(page: Page, typed: string): Promise<void> {
+  await press(page, 'Edit')
+  await holds(page, "document.activeElement.matches('dialog [contenteditable]')")
+  await page.type(typed)
+  await holds(page, `document.querySelector('dialog [name=value]').value.startsWith('${typed}')`)
+}
+
 async function choose(page: Page, name: string): Promise<void> {
   const box = `document.querySelector('[aria-label="Choose ${name}"]')`
   await holds(page, box)
@@ -97,7 +105,7 @@ describe('a window', () => {
     await insi.values.set('taken', 'x')
     const page = await opened('#page=values')
     await press(page, 'New key')
-    await holdBack(page, '/setnx')
+    await holdBack(page, '/txn')
     await submit(page, { key: 'taken', value: 'a long text' })
     await holds(page, 'isHeld')
     await closeWindow(page)
@@ -114,30 +122,50 @@ describe('a window', () => {
   test('asks before Escape discards what was typed', async () => {
     await insi.redis(['HSET', 'asked', 'name', 'Ada'])
     const page = await opened('#page=values&key=asked')
-    await press(page, 'Edit')
-    await holds(page, "document.querySelector('dialog textarea')")
-    await page.run("document.querySelector('dialog textarea').select()")
-    await page.type('Grace')
+    await editField(page, 'Dear ')
     await page.pressKey('Escape')
     await shows(page, 'Discard what you have typed?')
     await page.pressKey('Escape')
     await press(page, 'Keep editing')
-    await holds(page, "document.querySelector('dialog[open] textarea').value === 'Grace'")
+    await holds(page, "document.querySelector('dialog[open] [name=value]').value === 'Dear Ada'")
     await page.pressKey('Escape')
     await press(page, 'Discard')
     await holds(page, "document.querySelector('dialog') === null")
   })
 
+  test('keeps its text when the session ends, but only for the same user', async () => {
+    await insi.redis(['HSET', 'ended', 'name', 'Ada'])
+    const page = await opened('#page=values&key=ended')
+    await press(page, 'Change TTL')
+    await holds(page, "document.querySelector('dialog [name=ttl]')")
+    await page.run("document.querySelector('dialog [name=ttl]').focus()")
+    await page.type('36h')
+    await holdBack(
+      page,
+      '/',
+      0,
+      `Response.json({ error_type: 'AUTHENTICATION_FAILED', message: 'expired' }, { status: 401 })`,
+    )
+    await page.run("proceed(); dispatchEvent(new Event('insi-session-doubted'))")
+    await shows(page, 'Sign in')
+    await page.run('release()')
+    await submit(page, { key })
+    await shows(page, 'This was not sent.')
+    await holds(page, "document.querySelector('.work textarea').value === '36h'")
+    await press(page, 'Sign out')
+    await shows(page, 'Sign in')
+    await submit(page, { key: cluster.rootKey })
+    await shows(page, 'Sign out')
+    expect(await text(page)).not.toContain('This was not sent.')
+  })
+
   test('keeps its text when its row disappears', async () => {
     await insi.redis(['HSET', 'edited', 'first', 'Ada', 'second', 'Bob'])
     const page = await opened('#page=values&key=edited')
-    await press(page, 'Edit')
-    await holds(page, "document.querySelector('dialog textarea')")
-    await page.run("document.querySelector('dialog textarea').select()")
-    await page.type('Grace')
+    await editField(page, 'Dear ')
     await insi.redis(['HDEL', 'edited', 'first'])
     await holds(page, "document.querySelectorAll('.member').length === 1")
-    expect(await page.run("return document.querySelector('dialog[open] textarea')?.value")).toBe('Grace')
+    expect(await page.run("return document.querySelector('dialog[open] [name=value]')?.value")).toBe('Dear Ada')
   })
 })
 

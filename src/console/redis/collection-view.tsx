@@ -5,7 +5,7 @@ import { closeKey } from '../address.ts'
 import { AmountField, TTL, changesOf } from '../fields.tsx'
 import type { Fields } from '../fields.tsx'
 import { duration, number } from '../format.ts'
-import { FactList, FormButton, Loading, Problem, useLoaded } from '../parts.tsx'
+import { FactList, FormButton, Shown, useLoaded } from '../parts.tsx'
 import type { Loaded } from '../parts.tsx'
 import { KINDS } from './collection-kinds.ts'
 import { useSend } from './commands.ts'
@@ -15,18 +15,20 @@ import type { ViewProps } from './members.tsx'
 import { StreamGroups } from './stream-details.tsx'
 
 export function CollectionView(props: ViewProps) {
-  const { error, value: type } = useFact<CollectionType>(props, 'TYPE')
+  const loaded = useFact<CollectionType>(props, 'TYPE')
+  const type = loaded.value
   if (type !== undefined && Object.hasOwn(KINDS, type)) return <Collection key={type} type={type} {...props} />
-  return error === undefined ? <Loading what="the key" /> : <Problem error={error} />
+  return <Shown of={{ ...loaded, value: undefined }} what="the key" />
 }
 
 /** Follows a command whose only argument is the key. */
 function useFact<Fact>({ name, place }: ViewProps, commandName: string): Loaded<Fact> {
   const send = useSend(place)
   const command = [commandName, bytesOfKey(name)]
-  const { error, reload, value } = useLoaded(() => send(command), [name, commandName])
+  const loaded = useLoaded(() => send(command), [name, commandName])
+  const { reload, value } = loaded
   const live = useLiveReply(place, value === undefined ? undefined : command, reload)
-  return { error, reload, value: (live ?? value) as Fact | undefined }
+  return { ...loaded, value: (live ?? value) as Fact | undefined }
 }
 
 function Collection({ type, ...props }: ViewProps & { readonly type: CollectionType }) {
@@ -57,12 +59,19 @@ function Collection({ type, ...props }: ViewProps & { readonly type: CollectionT
       />
       {mayWrite && ttl.value !== undefined ? (
         <div class="actions key-actions">
-          <FormButton label="Change TTL" submit="Save" class="small secondary outline" action={changeTtl}>
+          <FormButton
+            label="Change TTL"
+            title={`TTL of ${name}`}
+            submit="Save"
+            class="small secondary outline"
+            action={changeTtl}
+          >
             <AmountField of={TTL} value={ttl.value < 0 ? null : ttl.value} placeholder="never, or 30m, 12h, 7d" />
             <p>Leave it empty to remove the TTL.</p>
           </FormButton>
           <FormButton
             label="Delete"
+            title={`Delete ${name}?`}
             submit="Delete all members"
             class="small secondary outline"
             isDangerous

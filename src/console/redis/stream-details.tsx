@@ -4,7 +4,7 @@ import type { Value } from '../../client/bytes.ts'
 import type { RedisReply } from '../../client/redis.ts'
 import type { Place } from '../databases.tsx'
 import { counted, duration, isTimestamp, nameText, number, time } from '../format.ts'
-import { Loading, Problem, Table } from '../parts.tsx'
+import { Problem, Shown, Table } from '../parts.tsx'
 import { pairsOf } from './collection-kinds.ts'
 import { SHOWN_CHARS_MAX, shortened, textOf } from './commands.ts'
 import { MemberValue } from './job-details.tsx'
@@ -121,14 +121,14 @@ function GroupDetails(props: GroupProps) {
 
 function Consumers({ group, place, stream }: GroupProps) {
   const isListed = group.consumers > 0 && group.consumers <= LISTED_CONSUMERS_MAX
-  const { error, value } = usePolledReply(place, isListed ? ['XINFO', 'CONSUMERS', stream, group.name] : undefined)
+  const loaded = usePolledReply(place, isListed ? ['XINFO', 'CONSUMERS', stream, group.name] : undefined)
   if (group.consumers === 0) return <p class="dim">The group has no consumers.</p>
   if (!isListed) return <p class="dim">The group has too many consumers to list them.</p>
-  if (error !== undefined) return <Problem error={error} />
-  if (value === undefined) return <Loading what="consumers" />
+  if (loaded.error !== undefined || loaded.value === undefined)
+    return <Shown of={{ ...loaded, value: undefined }} what="consumers" />
   return (
     <Table label={`Consumers of ${nameText(shortened(group.name))}`} columns={['Consumer', 'Pending', 'Last seen']}>
-      {described<Consumer>(value).map(({ idle, name, pending }) => (
+      {described<Consumer>(loaded.value).map(({ idle, name, pending }) => (
         <tr key={textOf(name)}>
           <td>{nameText(shortened(name))}</td>
           <td>{number(pending)}</td>
@@ -140,18 +140,18 @@ function Consumers({ group, place, stream }: GroupProps) {
 }
 
 function PendingEntries({ group, place, stream }: GroupProps) {
-  const { error, value } = usePolledReply(place, ['XPENDING', stream, group.name, '-', '+', SHOWN_PENDING_MAX])
-  const ids = ((value ?? []) as PendingEntry[]).map(([id]) => id)
+  const loaded = usePolledReply(place, ['XPENDING', stream, group.name, '-', '+', SHOWN_PENDING_MAX])
+  const ids = ((loaded.value ?? []) as PendingEntry[]).map(([id]) => id)
   const counts = usePolledReply(place, ids.length > 0 ? ['EVAL_RO', COUNT_EACH, 1, stream, ...ids] : undefined)
-  if (error !== undefined) return <Problem error={error} />
-  if (value === undefined) return <Loading what="pending entries" />
+  if (loaded.error !== undefined || loaded.value === undefined)
+    return <Shown of={{ ...loaded, value: undefined }} what="pending entries" />
   return (
     <>
       <Table
         label={`Pending entries of ${nameText(shortened(group.name))}`}
         columns={['Pending entry', 'Consumer', 'Delivered']}
       >
-        {(value as PendingEntry[]).map(([id, consumer, idleMs, deliveryCount], at) => (
+        {(loaded.value as PendingEntry[]).map(([id, consumer, idleMs, deliveryCount], at) => (
           <tr key={id}>
             <td>
               <EntryId id={id} />
