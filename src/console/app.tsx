@@ -18,12 +18,12 @@ import { CachePage, ValuesPage } from './key-values-page.tsx'
 import { ApiKeysPage } from './keys-page.tsx'
 import { OperatorsPage } from './admin/operators-page.tsx'
 import { ActionForm, Button, FormWindows, Problem, Shown, useLoaded } from './parts.tsx'
-import { mayUse } from './reach.ts'
-import { ShownIdentity, may, openTenant, showIdentity } from './session.ts'
+import { mayReadAll, mayUse } from './reach.ts'
+import { ShownIdentity, may, openTenant } from './session.ts'
 import type { Identity } from './session.ts'
 import { checkSession, dismissNotice, signIn, signOut, useSession } from './sign-in.ts'
 import { TenantsPage } from './admin/tenants-page.tsx'
-import { showOffersOf } from './undo.tsx'
+import { Offers } from './undo.tsx'
 import { UsagePage } from './usage-page.tsx'
 import { WorkList } from './work.tsx'
 
@@ -50,7 +50,7 @@ const TABS: readonly Tab[] = [
     isFor: (identity) => may(identity, 'subscribe') || may(identity, 'publish'),
     Page: EventsPage,
   },
-  { page: 'activity', title: 'Activity', isFor: ({ role }) => role === undefined, Page: ActivityPage },
+  { page: 'activity', title: 'Activity', isFor: mayReadAll, Page: ActivityPage },
   {
     page: 'keys',
     title: 'API keys',
@@ -120,8 +120,6 @@ function Tenant({ id, root }: { readonly id: string; readonly root: Identity }) 
 }
 
 function Pages({ identity }: { readonly identity: Identity }) {
-  showIdentity(identity)
-  useLayoutEffect(() => (showOffersOf(identity.id), () => showOffersOf('')), [identity.id])
   const view = useView()
   const tabs = TABS.filter((tab) => tab.isFor(identity))
   const tab = tabs.find(({ page }) => page === view['page']) ?? tabs[0]
@@ -151,6 +149,7 @@ function Pages({ identity }: { readonly identity: Identity }) {
         )}
       </main>
       <FormWindows />
+      <Offers />
     </ShownIdentity.Provider>
   )
 }

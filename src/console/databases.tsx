@@ -6,8 +6,8 @@ import { open, useView } from './address.ts'
 import { useLoaded } from './parts.tsx'
 import { databasesOf, isEmpty, reachOf, reachUnder } from './reach.ts'
 import type { Reach } from './reach.ts'
-import { insi, useIdentity } from './session.ts'
-import type { StoreName } from './session.ts'
+import { useIdentity } from './session.ts'
+import type { Identity, StoreName } from './session.ts'
 
 const USED_INTERVAL_MS = 15_000
 
@@ -27,11 +27,11 @@ export function scopeOf({ db }: Place) {
   return { db: db === '' ? undefined : Number(db), keyEncoding: 'escaped' } as const
 }
 
-export function storeOf(place: Place): KeyValueStore {
+export function storeOf({ insi }: Identity, place: Place): KeyValueStore {
   return insi[place.page].in(scopeOf(place))
 }
 
-const numberOf = (place: Place): number => scopeOf(place).db ?? STANDARD_DATABASE[spaceOf(place.page)]
+export const numberOf = (place: Place): number => scopeOf(place).db ?? STANDARD_DATABASE[spaceOf(place.page)]
 
 /** The database in the address, or else the first one that the identity may use. */
 export function usePlace(page: StoreName): Place {
@@ -62,8 +62,7 @@ function useUsed(page: StoreName, prefix: string) {
     const readable = reachOf(identity, 'read', spaceOf(page), numberOf({ page, db: '' }))
     const used = new Set<number>()
     for (const one of reachUnder(readable, prefix).prefixes)
-      for (const number of await identity.insi[page].in(scopeOf({ page, db: '' })).databases(one, { signal }))
-        used.add(number)
+      for (const number of await storeOf(identity, { page, db: '' }).databases(one, { signal })) used.add(number)
     return databasesOf(identity, spaceOf(page)).filter(
       (number) => used.has(number) && !isEmpty(reachOf(identity, 'read', spaceOf(page), number)),
     )

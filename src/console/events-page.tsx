@@ -2,10 +2,11 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { dataJsonOf, publishText } from '../client/events.ts'
 import type { InsiEvent } from '../client/events.ts'
-import { open, useView } from './address.ts'
+import { linkTo, open, useView } from './address.ts'
 import type { Fields } from './fields.tsx'
 import { nameText } from './format.ts'
 import { ActionForm, Button, Empty, Filter, Formatted, Problem, Snippets, useInterval } from './parts.tsx'
+import { topicsOf } from './reach.ts'
 import { may, useIdentity } from './session.ts'
 import type { Identity } from './session.ts'
 import { publishSnippets } from './snippets.ts'
@@ -18,43 +19,58 @@ const ALL_TOPICS = '>'
 
 export function EventsPage({ identity }: { readonly identity: Identity }) {
   const view = useView()
-  const topic = view['topic'] ?? identity.topics?.[0] ?? ALL_TOPICS
+  const topics = topicsOf(identity)
+  const topic = view['topic'] ?? topics[0] ?? identity.topics?.[0] ?? ALL_TOPICS
   const [isPaused, setPaused] = useState(false)
   const [withStored, setWithStored] = useState(true)
-  const { count, error, events } = useEvents(may(identity, 'subscribe') ? topic : null, withStored, isPaused)
+  const { count, error, events } = useEvents(topics.length > 0 ? topic : null, withStored, isPaused)
   return (
     <>
       {may(identity, 'publish') ? <Publish /> : null}
-      <section aria-label="Events">
-        <div class="bar">
-          <Filter label="Topic or pattern" value={topic} onChange={(text) => open({ page: 'events', topic: text })} />
-          <label>
-            <input type="checkbox" checked={withStored} onChange={() => setWithStored(!withStored)} /> earlier events
-          </label>
-          <Button
-            label={isPaused ? 'Continue' : 'Pause'}
-            class="secondary"
-            aria-pressed={isPaused}
-            onClick={() => setPaused(!isPaused)}
-          />
-        </div>
-        <p class="dim">
-          <code>*</code> matches one dot-separated word, and <code>&gt;</code> or <code>:*</code> at the end all
-          remaining ones.
-          {count > SHOWN_MAX ? ` ${count.toLocaleString('en-US')} events, the latest ${SHOWN_MAX} are shown.` : ''}
-        </p>
-        <Problem error={error} />
-        <ol class="events">
-          {events.map((event) => (
-            <EventRow key={event.id ?? event.gap?.missedThrough} event={event} />
-          ))}
-        </ol>
-        {events.length === 0 && error === undefined ? (
-          <Empty title="Waiting for events …">
-            <p>Publish one above, or in your code. It appears here immediately.</p>
-          </Empty>
-        ) : null}
-      </section>
+      {topics.length === 0 ? (
+        <Empty title="This API key can publish events, but cannot subscribe to them." />
+      ) : (
+        <section aria-label="Events">
+          <div class="bar">
+            <Filter label="Topic or pattern" value={topic} onChange={(text) => open({ page: 'events', topic: text })} />
+            <label>
+              <input type="checkbox" checked={withStored} onChange={() => setWithStored(!withStored)} /> earlier events
+            </label>
+            <Button
+              label={isPaused ? 'Continue' : 'Pause'}
+              class="secondary"
+              aria-pressed={isPaused}
+              onClick={() => setPaused(!isPaused)}
+            />
+          </div>
+          <p class="dim">
+            <code>*</code> matches one dot-separated word, and <code>&gt;</code> or <code>:*</code> at the end all
+            remaining ones.
+            {count > SHOWN_MAX ? ` ${count.toLocaleString('en-US')} events, the latest ${SHOWN_MAX} are shown.` : ''}
+          </p>
+          {topics.includes(ALL_TOPICS) ? null : (
+            <p class="path">
+              Your topics:
+              {topics.map((one) => (
+                <a key={one} href={linkTo({ page: 'events', topic: one })}>
+                  {nameText(one)}
+                </a>
+              ))}
+            </p>
+          )}
+          <Problem error={error} />
+          <ol class="events">
+            {events.map((event) => (
+              <EventRow key={event.id ?? event.gap?.missedThrough} event={event} />
+            ))}
+          </ol>
+          {events.length === 0 && error === undefined ? (
+            <Empty title="Waiting for events …">
+              <p>Publish one above, or in your code. It appears here immediately.</p>
+            </Empty>
+          ) : null}
+        </section>
+      )}
       <Snippets snippets={publishSnippets(topic === ALL_TOPICS ? 'orders.new' : topic, '{"id": 1}')} />
     </>
   )

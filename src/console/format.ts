@@ -125,7 +125,7 @@ const TEXTS: Readonly<Record<string, string>> = {
   KEY_NOT_FOUND: 'This does not exist anymore.',
   OUTCOME_UNKNOWN: 'The node did not confirm the change in time. Check whether it took effect before you try again.',
   NO_LEADER: 'This node cannot reach a leader. Try again, or open the console of another node.',
-  AUTHENTICATION_FAILED: 'This API key is not valid. Check that you have copied all of it.',
+  AUTHENTICATION_FAILED: 'The node did not accept your session.',
   INVALID_TOPIC: 'This is not a valid topic. Use words with dots between them, such as orders.new.',
   RATE_LIMITED: 'You have reached the limit of requests per second. Try again in a moment.',
   DISK_FULL: 'The disk of the cluster is full. Delete data, or enlarge the disk.',

@@ -6,7 +6,7 @@ import { sizeText } from '../client/monitoring.ts'
 import type { StoredValue } from '../client/stored-entry.ts'
 import { VALUE_BYTES_MAX_DEFAULT } from '../contract/limits.ts'
 import { closeKey } from './address.ts'
-import { storeOf } from './databases.tsx'
+import { storeOf, useReach } from './databases.tsx'
 import type { Place } from './databases.tsx'
 import { saveFile } from './download.ts'
 import { AmountField, TTL, amountOf, changesOf } from './fields.tsx'
@@ -14,8 +14,9 @@ import type { Fields } from './fields.tsx'
 import { duration, nameText, time } from './format.ts'
 import { ActionForm, Button, Empty, FactList, FormButton, Shown, Snippets, useLoaded } from './parts.tsx'
 import type { Facts } from './parts.tsx'
+import { hasKey } from './reach.ts'
 import { CollectionView } from './redis/collection-view.tsx'
-import { may, unless, useIdentity } from './session.ts'
+import { unless, useIdentity } from './session.ts'
 import type { Identity } from './session.ts'
 import { snippetsOf } from './snippets.ts'
 import { useDrafts, Value, ValueField, valueOf } from './value-field.tsx'
@@ -32,7 +33,7 @@ interface DetailProps extends Place {
 
 export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
   const place = { page, db }
-  const store = storeOf(place)
+  const store = storeOf(identity, place)
   const loaded = useLoaded(
     () =>
       store.getEntry(name).then(
@@ -45,7 +46,7 @@ export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
   useEffect(reload, [version])
   const drafts = useDrafts()
   const draft = `value ${page}${db} ${name}`
-  const mayWrite = may(identity, 'write')
+  const mayWrite = hasKey(useReach(page, 'write'), name)
   const [isEditing, setEditing] = useState(drafts.has(draft))
   const stopEditing = (): void => {
     drafts.delete(draft)
@@ -97,7 +98,7 @@ function StringView({ entry, mayWrite, name, onEdit, place }: StringProps) {
       class="secondary outline"
       isDangerous
       action={() =>
-        storeOf(place)
+        storeOf(identity, place)
           .delete(name)
           .then(() => closeKey(place.page, name))
       }

@@ -16,7 +16,7 @@ import type { ListKeys, ListRows } from './key-tree.ts'
 import { Empty, useInterval, useLoaded, useVisibility, LabeledInput, FormButton } from './parts.tsx'
 import { hasKey, hasPrefix, isEmpty, reachUnder } from './reach.ts'
 import { CommandLine } from './redis/command-line.tsx'
-import { insi, unless } from './session.ts'
+import { unless } from './session.ts'
 import type { Identity, StoreName } from './session.ts'
 import { useDrafts, ValueField, valueOf } from './value-field.tsx'
 import { ValueWriter } from './value-writes.ts'
@@ -44,7 +44,7 @@ function DatabasePage(props: PageProps & { readonly page: StoreName }) {
 }
 
 function StorePage({ db, identity, page }: PageProps & Place) {
-  const store = useMemo(() => storeOf({ page, db }), [insi, page, db])
+  const store = useMemo(() => storeOf(identity, { page, db }), [identity, page, db])
   const [readable, writable] = [useReach(page, 'read'), useReach(page, 'write')]
   const { key, prefix = firstPrefixOf(readable), value = '' } = useView()
   // The server ignores one star at the end of a prefix.
@@ -169,7 +169,7 @@ function NothingHere({ db, identity, page, prefix }: PageProps & Place & { reado
   const others = useDatabases(page, prefix).filter((number) => placeOf(page, number).db !== db)
   const { value: tenants = [] } = useLoaded(
     async (signal) => {
-      const all = identity.kind === 'root' ? (await insi.insight.entities({ signal })).entities : []
+      const all = identity.kind === 'root' ? (await identity.insi.insight.entities({ signal })).entities : []
       return all
         .map(({ name, scopeUuid, status, usage: { usage } }) => ({
           name,

@@ -1,12 +1,14 @@
-// Which keys and databases an identity may read or write.
-import type { GrantSpace } from '../contract/grant.ts'
+// Which keys, databases and topics an identity may use.
+import { escapeBytes } from '../base/escaped-bytes.ts'
+import { SPACES } from '../contract/grant.ts'
+import type { GrantSpace, Permission } from '../contract/grant.ts'
 import type { TENANT_KEYS } from '../contract/key-routes.ts'
 import { DATABASE_COUNT } from '../contract/limits.ts'
 import type { OutputOf } from '../contract/route.ts'
 
 export type Rights = OutputOf<typeof TENANT_KEYS.own>
 
-/** The keys that an identity may use. */
+/** The keys that an identity may use. Those of values and the cache are escaped, as everywhere in the console. */
 export interface Reach {
   /** None begins with another. `['']` means all keys. */
   readonly prefixes: readonly string[]
@@ -16,23 +18,36 @@ export interface Reach {
 
 /** Null or absent means no restriction. */
 type ShownRule = {
-  readonly [Name in 'permissions' | 'spaces' | 'keyPrefixes' | 'keys']?: readonly string[] | null | undefined
+  readonly [Name in 'permissions' | 'spaces' | 'keyPrefixes' | 'keys' | 'topics' | 'topicNames']?:
+    readonly string[] | null | undefined
 } & {
   readonly db?: number | undefined
 }
 
+function rulesWith(rights: Rights, permission: Permission): readonly ShownRule[] {
+  const all: readonly ShownRule[] = rights.allow ?? [rights]
+  return all.filter(({ permissions }) => permissions?.includes(permission) !== false)
+}
+
+/** The topics and patterns that it may subscribe to. `>` means all. */
+export function topicsOf(rights: Rights): string[] {
+  const named = rulesWith(rights, 'subscribe').flatMap(({ topicNames, topics }) => [
+    ...(topics ?? ['>']),
+    ...(topicNames ?? []),
+  ])
+  return named.includes('>') ? ['>'] : [...new Set(named)]
+}
+
 /** `db` is the number of a database. Without one, all of them count. */
 export function reachOf(rights: Rights, permission: 'read' | 'write', space: GrantSpace, db?: number): Reach {
-  const all: readonly ShownRule[] = rights.allow ?? [rights]
-  const rules = all.filter(
-    (rule) =>
-      rule.permissions?.includes(permission) !== false &&
-      rule.spaces?.includes(space) !== false &&
-      (db === undefined || (rule.db ?? db) === db),
+  const rules = rulesWith(rights, permission).filter(
+    (rule) => rule.spaces?.includes(space) !== false && (db === undefined || (rule.db ?? db) === db),
   )
-  const named = [...new Set(rules.flatMap(({ keyPrefixes }) => keyPrefixes ?? ['']))].toSorted()
+  const shown = (name: string): string =>
+    space === 'blob' || name === '' ? name : escapeBytes(new TextEncoder().encode(name))
+  const named = [...new Set(rules.flatMap(({ keyPrefixes }) => keyPrefixes ?? ['']))].map(shown).toSorted()
   const prefixes = named.filter((one) => !named.some((other) => other !== one && one.startsWith(other)))
-  const keys = [...new Set(rules.flatMap((rule) => rule.keys ?? []))].toSorted()
+  const keys = [...new Set(rules.flatMap((rule) => rule.keys ?? []))].map(shown).toSorted()
   return { prefixes, keys: keys.filter((key) => !prefixes.some((prefix) => key.startsWith(prefix))) }
 }
 
@@ -62,7 +77,5 @@ export function mayUse(rights: Rights, space: GrantSpace): boolean {
   return !isEmpty(reachOf(rights, 'read', space)) || !isEmpty(reachOf(rights, 'write', space))
 }
 
-/** Whether it may list any of this kind of data. */
-export function mayList(rights: Rights, space: GrantSpace): boolean {
-  return reachOf(rights, 'read', space).prefixes.length > 0
-}
+export const mayReadAll = (rights: Rights): boolean =>
+  SPACES.every((space) => hasPrefix(reachOf(rights, 'read', space), ''))

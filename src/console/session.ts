@@ -15,8 +15,6 @@ import type { Route } from '../contract/route.ts'
 import { learnClusterTime } from './cluster-time.ts'
 import type { Rights } from './reach.ts'
 
-export { databasesOf, isEmpty, mayList, reachOf } from './reach.ts'
-
 /** Empty unless a proxy serves the console under a path. */
 export const BASE_PATH = location.pathname.replace(/\/+$/, '')
 export const BASE_URL = location.origin + BASE_PATH
@@ -78,14 +76,6 @@ export async function openTenant(root: Identity, scopeUuid: string, signal: Abor
   const id = `${root.id}:${encodeURIComponent(scopeUuid)}`
   const clients = clientsOf(id)
   return { ...(await clients.insi.keys.own({ signal })), ...clients, id }
-}
-
-// These four are being replaced. Use `const { insi, http, impatient } = useIdentity()`, or the members of the `identity` prop.
-export let { http, impatient, insi } = clientsOf()
-let shownId = ''
-export const consoleKey = (): string => `${CONSOLE_API_KEY}:${shownId}`
-export function showIdentity(identity: Identity): void {
-  ;({ http, id: shownId, impatient, insi } = identity)
 }
 
 const storages: Map<string, unknown>[] = []

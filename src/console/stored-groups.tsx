@@ -5,9 +5,10 @@ import { sizeText } from '../client/monitoring.ts'
 import { STANDARD_DATABASE } from '../contract/limits.ts'
 import { linkTo, useView } from './address.ts'
 import { placeOf, scopeOf, spaceOf } from './databases.tsx'
-import { duration, escapedKey, nameText, nounOf, number } from './format.ts'
+import { duration, nameText, nounOf, number } from './format.ts'
 import { Shown, Table, useLoaded } from './parts.tsx'
-import { databasesOf, reachOf, useIdentity } from './session.ts'
+import { databasesOf, reachOf } from './reach.ts'
+import { useIdentity } from './session.ts'
 import type { StoreName } from './session.ts'
 
 const REFRESH_MS = 10_000
@@ -39,7 +40,7 @@ export function StoredGroups() {
 function Databases({ page, title, totals }: StoreProps) {
   const identity = useIdentity()
   const space = spaceOf(page)
-  const prefixesIn = (db: number): string[] => reachOf(identity, 'read', space, db).prefixes.map(escapedKey)
+  const prefixesIn = (db: number): readonly string[] => reachOf(identity, 'read', space, db).prefixes
   const standard = prefixesIn(STANDARD_DATABASE[space])
   const load = async (signal: AbortSignal): Promise<number[]> => {
     const store = identity.insi[page].in(scopeOf({ page, db: '' }))

@@ -1,84 +1,81 @@
 // Messages at the bottom of the page that say what has happened, and may offer to undo it. They stay for ten seconds, or longer if undoing fails.
-import { render } from 'preact'
+import { useState } from 'preact/hooks'
 import { errorNotice, nameText } from './format.ts'
-import { Button } from './parts.tsx'
+import { Button, useListener } from './parts.tsx'
+import { perIdentity, useIdentity } from './session.ts'
+import type { Identity } from './session.ts'
 
 const SHOWN_MS = 10_000
+const CHANGED = 'insi-offers-changed'
 
 interface Offer {
   readonly role: 'status' | 'alert'
   readonly text: string
   readonly undo?: () => void
-  /** The tenant whose data it changes. */
-  readonly entity: string
   /** What it changes. A new offer replaces older ones for the same thing, which could not be undone anymore. */
-  readonly target: string
+  readonly target?: string
 }
 
-const offers = new Set<Offer>()
-let current = ''
-let area: HTMLElement | undefined
+const offersOf = perIdentity(() => new Set<Offer>())
 
-/** Shows only offers for this tenant, because undoing something changes the data of whoever is signed in. */
-export function showOffersOf(tenant: string): void {
-  current = tenant
-  show()
-}
-
-export function announce(text: string): void {
-  const offer: Offer = { role: 'status', text, entity: current, target: '' }
-  offers.add(offer)
-  show()
-  setTimeout(() => remove(offer), SHOWN_MS)
+export function announce(identity: Identity, text: string): void {
+  add(offersOf(identity), { role: 'status', text })
 }
 
 export function offerUndo(
+  identity: Identity,
   message: string,
   target: string,
   undo: () => Promise<unknown>,
-  tenant = current,
   failure?: unknown,
 ): void {
   const hasFailed = failure !== undefined
-  const offer: Offer = {
+  const offers = offersOf(identity)
+  for (const other of offers) if (other.target === target) offers.delete(other)
+  add(offers, {
     role: hasFailed ? 'alert' : 'status',
     text: hasFailed ? `${message} It could not be undone: ${errorNotice(failure)}` : message,
-    undo: () => void undo().catch((error: unknown) => offerUndo(message, target, undo, tenant, error)),
-    entity: tenant,
+    undo: () => void undo().catch((error: unknown) => offerUndo(identity, message, target, undo, error)),
     target,
-  }
-  for (const other of offers) if (other.entity === tenant && other.target === target) offers.delete(other)
+  })
+}
+
+function add(offers: Set<Offer>, offer: Offer): void {
   offers.add(offer)
-  show()
+  dispatchEvent(new Event(CHANGED))
   // This page has the only copy of what was deleted, so the offer stays until it works.
-  if (!hasFailed) setTimeout(() => remove(offer), SHOWN_MS)
+  if (offer.role !== 'alert') setTimeout(() => remove(offers, offer), SHOWN_MS)
 }
 
-function remove(offer: Offer): void {
+function remove(offers: Set<Offer>, offer: Offer): void {
   offers.delete(offer)
-  show()
+  dispatchEvent(new Event(CHANGED))
 }
 
-function show(): void {
-  area ??= document.documentElement.appendChild(document.createElement('aside'))
-  const shown = [...offers].filter(({ entity }) => entity === current)
-  render(
-    shown.map((offer, at) => (
-      <p key={at} role={offer.role} class="toast">
-        {nameText(offer.text)}
-        {offer.undo === undefined ? null : (
-          <Button
-            label="Undo"
-            class="small"
-            onClick={() => {
-              remove(offer)
-              offer.undo?.()
-            }}
-          />
-        )}
-        {offer.role === 'alert' ? <Button label="Discard" class="small" onClick={() => remove(offer)} /> : null}
-      </p>
-    )),
-    area,
+export function Offers() {
+  const offers = offersOf(useIdentity())
+  const [, setCount] = useState(0)
+  useListener(window, CHANGED, () => setCount((count) => count + 1))
+  return (
+    <aside>
+      {[...offers].map((offer) => (
+        <p key={offer} role={offer.role} class="toast">
+          {nameText(offer.text)}
+          {offer.undo === undefined ? null : (
+            <Button
+              label="Undo"
+              class="small"
+              onClick={() => {
+                remove(offers, offer)
+                offer.undo?.()
+              }}
+            />
+          )}
+          {offer.role === 'alert' ? (
+            <Button label="Discard" class="small" onClick={() => remove(offers, offer)} />
+          ) : null}
+        </p>
+      ))}
+    </aside>
   )
 }

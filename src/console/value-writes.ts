@@ -22,13 +22,13 @@ export class ValueWriter {
   readonly #place: Place
   readonly #key: string
   readonly #store: ReturnType<typeof storeOf>
-  readonly #transactions: Identity['insi']['transactions']
+  readonly #identity: Identity
 
-  constructor({ insi }: Identity, place: Place, key: string) {
-    this.#transactions = insi.transactions
+  constructor(identity: Identity, place: Place, key: string) {
+    this.#identity = identity
     this.#place = place
     this.#key = key
-    this.#store = storeOf(place)
+    this.#store = storeOf(identity, place)
   }
 
   /** Returns the new revision. */
@@ -41,7 +41,7 @@ export class ValueWriter {
         : ({ op: 'cas', ...written, ...valueFields({ newValue: value }), revision } as const)
     // Otherwise, a cache entry without a TTL would get the default one.
     const persist = ttlMs === null && target.space === 'cache' ? [{ op: 'expire', ...target, ttlMs } as const] : []
-    return (await this.#transactions.txn({ then: [write, ...persist] })).revision
+    return (await this.#identity.insi.transactions.txn({ then: [write, ...persist] })).revision
   }
 
   /** Replaces the value that the user has seen. Without `ttlMs`, it keeps the TTL that the node says is left. */
@@ -63,14 +63,16 @@ export class ValueWriter {
 
   #offerUndo(done: string, value: Value, revision: number, endMs: number | null): void {
     const key = this.#key
-    offerUndo(`${done} ${key}.`, `${this.#place.page}${this.#place.db} ${key}`, async () => {
+    offerUndo(this.#identity, `${done} ${key}.`, `${this.#place.page}${this.#place.db} ${key}`, async () => {
+      const address = location.hash
       // The response has the cluster's time, and the computer may have slept since the last one.
       await this.#store.getEntry(key)
       const ttlMs = endMs === null ? null : endMs - clusterNowMs()
-      if (ttlMs !== null && ttlMs <= 0) return announce(`Nothing was undone, because ${key} would have expired by now.`)
+      if (ttlMs !== null && ttlMs <= 0)
+        return announce(this.#identity, `Nothing was undone, because ${key} would have expired by now.`)
       await this.write({ value, revision, ttlMs })
-      announce(`Restored ${key}.`)
-      if (revision === 0) open({ ...this.#place, key })
+      announce(this.#identity, `Restored ${key}.`)
+      if (revision === 0 && location.hash === address) open({ ...this.#place, key })
     })
   }
 }

@@ -60,7 +60,14 @@ export class Chromium {
     const profile = await mkdtemp(path.join(tmpdir(), 'insi-chromium-'))
     const child = spawn(
       program,
-      ['--headless', '--no-sandbox', '--disable-gpu', '--remote-debugging-port=0', `--user-data-dir=${profile}`, ...flags],
+      [
+        '--headless',
+        '--no-sandbox',
+        '--disable-gpu',
+        '--remote-debugging-port=0',
+        `--user-data-dir=${profile}`,
+        ...flags,
+      ],
       { stdio: ['ignore', 'ignore', 'pipe'], env: {} },
     )
     let stderr = ''

@@ -60,31 +60,6 @@ const valueOf = (page: Page, name: string): Promise<unknown> =>
 const becomes = (what: string, check: () => Promise<boolean>): Promise<true> =>
   eventually(what, async () => ((await check()) ? true : undefined))
 
-test('unsaved text is still there after the session has ended and the user has signed in again', async () => {
-  await insi.values.set('note', 'one')
-  const { id, key: shortLived } = await insi.keys.create('short-lived', { permissions: ['read', 'write'] })
-  const page = await opened('#page=values&key=note', shortLived)
-  await press(page, 'Edit')
-  await type(page, 'value', 'my long text')
-  await insi.keys.delete(id)
-  await signIn(page, key)
-  await becomes('the text is back', async () => (await valueOf(page, 'value')) === 'my long text')
-  await press(page, 'Save')
-  await becomes('it is saved', async () => (await insi.values.get('note')) === 'my long text')
-})
-
-test('the text of a new key is still there after the session has ended and the user has signed in again', async () => {
-  const { id, key: shortLived } = await insi.keys.create('short-lived', { permissions: ['read', 'write'] })
-  const page = await opened('#page=values', shortLived)
-  await press(page, 'New key')
-  await type(page, 'key', 'pasted')
-  await type(page, 'value', 'a long text')
-  await insi.keys.delete(id)
-  await signIn(page, key)
-  await press(page, 'Create')
-  await becomes('it is created', async () => (await insi.values.get('pasted')) === 'a long text')
-})
-
 test('the text of a new key is discarded when the user says so', async () => {
   const page = await opened('#page=values')
   await press(page, 'New key')

@@ -3,14 +3,12 @@ import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { backedUpFirst, backlogOf } from '../../client/activity.ts'
 import { ClientError } from '../../client/errors.ts'
-import { SPACES } from '../../contract/grant.ts'
 import type { SlowGroup } from '../../contract/insight-routes.ts'
 import { ACTIVITY_ROWS_MAX, CAUSE_RUNNING_MS_MIN } from '../../contract/limits.ts'
 import { linkTo, useView } from '../address.ts'
 import { counted, nameText, number } from '../format.ts'
 import { Empty, Shown, useLoaded } from '../parts.tsx'
 import type { Loaded } from '../parts.tsx'
-import { reachOf } from '../session.ts'
 import type { PageProps } from '../session.ts'
 import { tally } from './client-groups.ts'
 import {
@@ -41,10 +39,9 @@ interface Question {
 }
 
 export function ActivityPage({ identity }: PageProps) {
-  // Refusals would appear in the tenant's report. Only the server knows a signed token from an API key.
+  // Only the server knows a signed token from an API key.
   const [isDenied, setDenied] = useState(false)
-  if (!isDenied && SPACES.every((space) => reachOf(identity, 'read', space).prefixes.includes('')))
-    return <Questions identity={identity} onDenied={() => setDenied(true)} />
+  if (!isDenied) return <Questions identity={identity} onDenied={() => setDenied(true)} />
   return (
     <Empty title="This page needs an API key that may read everything.">
       <p>

@@ -5,9 +5,10 @@ import { base64Of } from '../../client/bytes.ts'
 import { ClientError } from '../../client/errors.ts'
 import { numbered } from '../../client/redis.ts'
 import type { RedisReply } from '../../client/redis.ts'
+import { numberOf } from '../databases.tsx'
 import type { Place } from '../databases.tsx'
 import { ActionForm, Button, Dialog, LabeledInput } from '../parts.tsx'
-import { numberOf, textOf, useSend } from './commands.ts'
+import { textOf, useSend } from './commands.ts'
 
 const SHOWN_CHARS_MAX = 100_000
 

@@ -1,15 +1,12 @@
 // Sends Redis commands to the database that a page shows, and turns bytes into text and back.
 import type { RedisCommand, RedisReply } from '../../client/redis.ts'
-import { STANDARD_DATABASE } from '../../contract/limits.ts'
-import { scopeOf, spaceOf } from '../databases.tsx'
+import { numberOf, spaceOf } from '../databases.tsx'
 import type { Place } from '../databases.tsx'
 import { hexOf } from '../format.ts'
 import { useIdentity } from '../session.ts'
 
 /** Of a member. */
 export const SHOWN_CHARS_MAX = 10_000
-
-export const numberOf = (place: Place): number => scopeOf(place).db ?? STANDARD_DATABASE[spaceOf(place.page)]
 
 /** Each number has values and a cache, but commands reach only one of them. They must not change a key that the page does not show. */
 export function useSend(place: Place): (command: RedisCommand) => Promise<RedisReply> {

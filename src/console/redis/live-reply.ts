@@ -1,11 +1,12 @@
 // Follows or repeats a Redis command while the tab is visible.
 import { useEffect, useState } from 'preact/hooks'
 import type { RedisCommand, RedisReply } from '../../client/redis.ts'
+import { numberOf } from '../databases.tsx'
 import type { Place } from '../databases.tsx'
 import { useLoaded, useVisibility } from '../parts.tsx'
 import type { Loaded } from '../parts.tsx'
 import { useIdentity } from '../session.ts'
-import { numberOf, useSend } from './commands.ts'
+import { useSend } from './commands.ts'
 
 const POLL_INTERVAL_MS = 3_000
 
