@@ -11,7 +11,6 @@ const DURATION_UNITS = [
   ['m', 60_000],
   ['s', 1_000],
 ] as const
-const DURATION = /^(\d+(?:\.\d+)?)\s*([smhd])$/
 
 /** A name that someone else may have chosen, so that it cannot look like another one. */
 export function nameText(name: string): string {
@@ -41,21 +40,6 @@ export function hexOf(bytes: Iterable<number>): string {
 export function duration(durationMs: number): string {
   const [unit, unitMs] = DURATION_UNITS.find(([, one]) => durationMs >= one) ?? ['s', 1_000]
   return `${Number((durationMs / unitMs).toFixed(1))}${unit}`
-}
-
-/** The inverse of duration(), in milliseconds. Null for empty text, undefined if it is invalid. */
-export function typedDurationMs(text: string): number | null | undefined {
-  if (text.trim() === '') return null
-  const [, count, unit] = DURATION.exec(text.trim()) ?? []
-  const unitMs = DURATION_UNITS.find(([name]) => name === unit)?.[1]
-  return unitMs === undefined ? undefined : Number(count) * unitMs
-}
-
-/** The TTL that a user has entered, or null for none. Throws if it is invalid. */
-export function ttlOf(text: string): number | null {
-  const ttlMs = typedDurationMs(text)
-  if (ttlMs === undefined) throw new Error('Enter the time as a number and a unit, such as 90s, 30m, 12h or 7d.')
-  return ttlMs
 }
 
 /** The local time with its offset, which --at accepts. */

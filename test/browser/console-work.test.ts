@@ -333,9 +333,13 @@ test('an edit keeps the line endings of a value', async () => {
   await shows(page, 'in 5d')
   expect(await insi.values.get('mixed')).toBe('one\r\ntwo\nthree\r\n')
   await press(page, 'Edit')
-  await type(page, 'value', 'one\nchanged\nthree\nfour\n')
+  await becomes(
+    'the editor is ready',
+    async () => (await page.run("return document.activeElement.matches('.cm-content')")) === true,
+  )
+  await page.type('changed ')
   await press(page, 'Save')
-  const changed = 'one\r\nchanged\nthree\r\nfour\r\n'
+  const changed = 'changed one\r\ntwo\nthree\r\n'
   await becomes('it is stored', async () => (await insi.values.get('mixed')) === changed)
 })
 
@@ -379,15 +383,14 @@ test('keys can be found by their kind, and opened by their exact name', async ()
   expect(await page.run("return document.querySelector('.detail h2').textContent")).toBe('kind:number')
 })
 
-test('a JSON value keeps its style and its large numbers when it is edited', async () => {
+test('Format indents a JSON value, and keeps its large numbers', async () => {
   await insi.values.set('styled', '{"id": 12345678901234567890, "on": true}')
   const page = await opened('#page=values&key=styled')
   await press(page, 'Edit')
-  await becomes('it is indented', async () => String(await valueOf(page, 'value')).includes('\n  "id"'))
-  await type(page, 'value', '{\n  "id": 12345678901234567890,\n  "on": false\n}')
+  await press(page, 'Format')
   await press(page, 'Save')
   await shows(page, 'Saved styled.')
-  expect(await insi.values.get('styled')).toBe('{"id": 12345678901234567890, "on": false}')
+  expect(await insi.values.get('styled')).toBe('{\n  "id": 12345678901234567890,\n  "on": true\n}')
 })
 
 test('many keys can get a TTL at once', async () => {
