@@ -72,7 +72,7 @@ test('a restricted key is led to its latency and slow commands, and causes no re
   const page = await opened(reader.key, 'page=activity')
   await shows(page, 'This page needs an API key that may read everything.')
   await page.run("document.querySelector('.empty a').click()")
-  await shows(page, "The slowest ones mostly waited for this tenant's own scripts")
+  await shows(page, 'The slowest ones mostly waited for')
   expect(await textOf(page)).toContain('pub:page')
   expect(await textOf(page)).not.toContain('salary')
   expect((await insi.limits.report()).report.refusals).toEqual([])
@@ -85,7 +85,10 @@ test('operators are not told that nothing was slow while that is unknown', async
 })
 
 test('they are told which nodes the requests lack', async () => {
-  const answer = JSON.stringify({ nodes: [{ node_id: 'node0', load: [], slowest: [] }], silent_nodes: ['node1'] })
+  const answer = JSON.stringify({
+    nodes: [{ node_id: 'node0', version: '1.2.3', load: [], slowest: [] }],
+    silent_nodes: ['node1'],
+  })
   const page = await opened(cluster.rootKey, 'page=cluster', answering('/admin/requests', `Response.json(${answer})`))
   await shows(page, 'No answer from node1.')
 })

@@ -66,7 +66,7 @@ test('similar slow requests share a row, and Redis commands have no HTTP status'
   await visit(page, 'Tenants', 'shop')
   await page.run(`
     const original = fetch
-    const report = ${JSON.stringify({ nodes: [{ node_id: 'node0', load: [], slowest }] })}
+    const report = ${JSON.stringify({ nodes: [{ node_id: 'node0', version: '1.2.3', load: [], slowest }] })}
     window.fetch = async (url, init) =>
       String(url).includes('/admin/requests') ? Response.json(report) : original(url, init)`)
   await visit(page, 'Cluster', 'and 29 similar')
