@@ -5,7 +5,7 @@ import type { TenantReport } from '../contract/report-route.ts'
 import type { OutputOf, InputOf } from '../contract/route.ts'
 import { ALIASES, KEYS, LIMIT_ROUTES, SETTING_ROUTES, TENANT_ENSURE } from '../contract/tenant-routes.ts'
 import type { Settings, UsageAndLimits } from '../contract/tenant-routes.ts'
-import { requireArgument, requireKnown } from './errors.ts'
+import { ClientError, requireArgument, requireKnown } from './errors.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
 
@@ -93,7 +93,10 @@ export class LimitsClient extends Resource {
 
   /** The same, with what all nodes together know: how much of the rate limits is used, and why requests were refused. */
   async report(options: ReadOptions = {}): Promise<UsageAndLimits & { readonly report: TenantReport }> {
-    return (await this.http.ask(OWN_LIMITS, { report: true }, options)) as UsageAndLimits & { report: TenantReport }
+    const { report, ...own } = await this.http.ask(OWN_LIMITS, { report: true }, options)
+    if (report === undefined)
+      throw new ClientError('UNEXPECTED_ANSWER', 'The node has sent no report. Ask one that has been upgraded')
+    return { ...own, report }
   }
 
   /** Returns the usage and limits of any key. Requires the root key. API_KEY_NOT_FOUND, INVALID_TARGET_KEY. */

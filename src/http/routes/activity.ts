@@ -43,9 +43,9 @@ export function activityHandlers(deps: HttpDeps, trustedProxies: NetworkList): H
   return {
     ...routeHandler(OWN_LIMITS, async ({ report }, { caller, consistency }) => {
       requireTeam(caller)
-      if (report === true) await turnOf(caller, 'report')
+      if (report) await turnOf(caller, 'report')
       const own = await deps.services.limits.own(caller, consistency)
-      return report === true ? { ...own, report: await deps.reportOf(caller) } : own
+      return report ? { ...own, report: await deps.reportOf(caller) } : own
     }),
     ...routeHandler(COLLECTIONS, async (input, { caller, consistency, headers, signal }) => {
       await begin(caller, 'collections')

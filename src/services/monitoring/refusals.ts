@@ -100,7 +100,9 @@ export class Refusals {
     const { clock, reader } = deps
     this.#history = new RefusalHistory(clock.nowMs())
     const exists = (tenantId: TenantId): boolean => reader.tenant(tenantId) !== undefined
-    this.upkeep = regularWork(clock, SWEEP_INTERVAL_MS, () => void this.#history.sweep(clock.nowMs(), exists))
+    this.upkeep = regularWork(clock, SWEEP_INTERVAL_MS, (): undefined => {
+      this.#history.sweep(clock.nowMs(), exists)
+    })
   }
 
   /** `text`, followed by the limit, its size and how to raise it. Only `text` if no limit is the cause. */
