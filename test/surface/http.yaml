@@ -1929,7 +1929,7 @@ routes:
       - POST
     listener: public
     API key: any
-    permissions: manage
+    permissions: none
     required fields: nothing
     fields:
       report: boolean
@@ -2228,11 +2228,11 @@ routes:
       - BACKUP_UNUSABLE
       - ENTITY_NOT_FOUND
       - ENTITY_AMBIGUOUS
+      - ENTITY_EXISTS
       - DATABASE_NOT_EMPTY
       - RESTORE_UNDER_WAY
       - RESTORE_FAILED
       - DISK_FULL
-      - ENTITY_EXISTS
   admin.entity.inBackup:
     path: /db/api/v1/admin/entity/in-backup
     methods:
