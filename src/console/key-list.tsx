@@ -13,8 +13,10 @@ import { Columns, KeyRows } from './key-rows.tsx'
 import type { Chosen } from './key-rows.tsx'
 import { PAGE_ROWS, folderOf, levelOf, listLevel, namesIn, searchKeys, within } from './key-tree.ts'
 import type { Level, ListKeys, ListRows } from './key-tree.ts'
-import { Button, Empty, Shown, useInterval, useListener, useLoaded } from './parts.tsx'
-import type { Loaded } from './parts.tsx'
+import { useInterval, useListener } from './listeners.ts'
+import { Shown, useLoaded } from './loaded.tsx'
+import type { Loaded } from './loaded.tsx'
+import { Button, Empty } from './parts.tsx'
 import { hasPrefix, isEmpty, reachUnder } from './reach.ts'
 
 const SIZES_INTERVAL_MS = 30_000

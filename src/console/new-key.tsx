@@ -1,6 +1,7 @@
 // Shows an API key that was just created, for as long as it works.
 import type { ComponentChildren } from 'preact'
-import { CopyButton, useLoaded } from './parts.tsx'
+import { useLoaded } from './loaded.tsx'
+import { CopyButton } from './parts.tsx'
 
 const CHECK_INTERVAL_MS = 3_000
 

@@ -1,7 +1,8 @@
 // Messages at the bottom of the page that say what has happened, and may offer to undo it. They stay for ten seconds, or longer if undoing fails.
 import { useState } from 'preact/hooks'
 import { errorNotice, nameText } from './format.ts'
-import { Button, useListener } from './parts.tsx'
+import { useListener } from './listeners.ts'
+import { Button } from './parts.tsx'
 import { perIdentity, useIdentity } from './session.ts'
 import type { Identity } from './session.ts'
 

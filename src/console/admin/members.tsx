@@ -7,7 +7,9 @@ import type { ClusterMember, ClusterStatus } from '../../contract/cluster-view.t
 import type { NodeRequests } from '../../contract/node-routes.ts'
 import type { Fields } from '../fields.tsx'
 import { number } from '../format.ts'
-import { ActionForm, Dialog, FormButton, LabeledInput, Shown, Table, useLoaded } from '../parts.tsx'
+import { ActionForm, FormButton } from '../forms.tsx'
+import { Shown, useLoaded } from '../loaded.tsx'
+import { Dialog, LabeledInput, Table } from '../parts.tsx'
 import { useIdentity } from '../session.ts'
 import type { Work } from '../work.tsx'
 

@@ -4,9 +4,11 @@ import type { Role } from '../../contract/grant.ts'
 import { AmountField, TTL, amountOf } from '../fields.tsx'
 import type { Fields } from '../fields.tsx'
 import { nameText, time } from '../format.ts'
+import { FormButton } from '../forms.tsx'
 import { KEYS_REFRESH_MS, periodText } from '../keys-page.tsx'
+import { Shown, useLoaded } from '../loaded.tsx'
 import { KeyText, WhileValid } from '../new-key.tsx'
-import { Empty, FormButton, LabeledInput, Shown, Table, useLoaded } from '../parts.tsx'
+import { Empty, LabeledInput, Table } from '../parts.tsx'
 import { useIdentity } from '../session.ts'
 
 const MEANINGS = {

@@ -7,7 +7,8 @@ import { numbered } from '../../client/redis.ts'
 import type { RedisReply } from '../../client/redis.ts'
 import { numberOf } from '../databases.tsx'
 import type { Place } from '../databases.tsx'
-import { ActionForm, Button, Dialog, LabeledInput } from '../parts.tsx'
+import { ActionForm } from '../forms.tsx'
+import { Button, Dialog, LabeledInput } from '../parts.tsx'
 import { textOf, useSend } from './commands.ts'
 
 const SHOWN_CHARS_MAX = 100_000
