@@ -384,6 +384,7 @@ export const BACKUP_TENANTS = route('node', ROOT, {
   name: 'admin.entity.inBackup',
   countedAs: 'admin.entity.restore',
   path: '/admin/entity/in-backup',
+  unaudited: 'It only reads the file that it is sent.',
   methods: ['POST', 'PUT'],
   upload: true,
   output: object({

@@ -61,6 +61,8 @@ export const RESPONSES: Readonly<Record<string, string>> = {
   'key.list': 'KeyList',
   'key.own': 'OwnKey',
 }
+/** Other objects are named after the field that has them. */
+const FIELDS: Readonly<Record<string, string>> = { p50: 'Quantile', p99: 'Quantile' }
 
 /** Converts `max_limits` to MaxLimits. */
 export const typeNameOf = (words: string): string =>
@@ -84,7 +86,7 @@ export class Schemas {
     const { additionalProperties, anyOf, enum: words = [], items, oneOf, properties = {} } = schema as Schema
     const addAll = (schemas: readonly JsonObject[]): JsonObject[] => schemas.map((one) => this.add(one, name, owner))
     const members = Object.entries(properties).map(
-      ([member, one]) => [member, this.add(one, typeNameOf(member), name)] as const,
+      ([member, one]) => [member, this.add(one, FIELDS[member] ?? typeNameOf(member), name)] as const,
     )
     const own: JsonObject = {
       ...schema,
