@@ -25,7 +25,7 @@ interface RequestCountsParts {
 }
 
 /** A request over either protocol, once it has its answer. */
-interface DoneRequest extends Pick<SlowRequest, 'error' | 'requestId' | 'status'> {
+type DoneRequest = Pick<SlowRequest, 'error' | 'requestId' | 'status'> & {
   readonly caller: Caller | null
   readonly fault: Fault
   /** Without the time in which it has blocked, or waited for its client. */
