@@ -84,12 +84,12 @@ export function backedUpFirst(collections: readonly LongCollection[]): LongColle
 
 /** For people: the rows of a table with the total, the tenant's part and the cluster's, and what follows from them. */
 export function describeLatency({ p50, p99, requests }: Latency) {
-  if (p50 === null || p99 === null) return { rows: [], verdict: 'No requests were answered in the last few minutes.' }
+  if (p50 === null || p99 === null) return { rows: [], verdict: 'No latency was measured in the last few minutes.' }
   const rows = Object.entries({ Median: p50, 'Slowest 1%': p99 }).map(([title, { clusterMs, durationMs, ownMs }]) => [
     title,
     ...[durationMs, ownMs, clusterMs].map((ms) => `${(ms < 10 ? ms : Math.round(ms)).toLocaleString('en-US')} ms`),
   ])
-  const counted = `Requests in the last few minutes: ${requests.toLocaleString('en-US')}.`
+  const counted = `Requests measured in the last few minutes: ${requests.toLocaleString('en-US')}.`
   if (p99.durationMs < SLOW_REQUEST_MS_MIN) return { rows, verdict: counted }
   const cause =
     p99.ownMs > p99.clusterMs

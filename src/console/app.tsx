@@ -52,7 +52,12 @@ const TABS: readonly Tab[] = [
     isFor: (identity) => may(identity, 'subscribe') || may(identity, 'publish'),
     Page: EventsPage,
   },
-  { page: 'activity', title: 'Activity', isFor: mayReadAll, Page: ActivityPage },
+  {
+    page: 'activity',
+    title: 'Activity',
+    isFor: (identity) => mayReadAll(identity) && !identity.isSignedToken,
+    Page: ActivityPage,
+  },
   {
     page: 'keys',
     title: 'API keys',

@@ -68,7 +68,7 @@ export function EventsPage({ identity }: { readonly identity: Identity }) {
           </ol>
           {events.length === 0 && error === undefined ? (
             <Empty title="Waiting for events …">
-              <p>Publish one above, or in your code. It appears here immediately.</p>
+              <p>They appear here as soon as they are published.</p>
             </Empty>
           ) : null}
         </section>

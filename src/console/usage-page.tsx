@@ -1,55 +1,50 @@
 // Shows a team how much of its quotas is left, why its requests are refused or slow, and what uses the space.
-import { useState } from 'preact/hooks'
 import { quotasOf } from '../client/quotas.ts'
 import type { TenantReport } from '../contract/report-route.ts'
 import { Latency } from './activity/latency.tsx'
 import { number, time } from './format.ts'
 import { Shown, useLoaded } from './loaded.tsx'
 import { QuotaMeter, Table } from './parts.tsx'
-import { unless } from './session.ts'
 import type { PageProps } from './session.ts'
 import { StoredGroups } from './stored-groups.tsx'
 
 const REFRESH_MS = 10_000
 
-export function UsagePage({ identity: { insi } }: PageProps) {
-  // Asking again would add to the refusals of the tenant.
-  const [isDenied, setDenied] = useState(false)
-  const load = async (signal: AbortSignal) => {
-    const found = await insi.limits.report({ signal }).catch(unless('PERMISSION_DENIED'))
-    setDenied(found === undefined)
-    return found
-  }
-  const loaded = useLoaded(load, [], { refreshMs: isDenied ? undefined : REFRESH_MS })
+export function UsagePage({ identity }: PageProps) {
   return (
     <div class="usage">
-      {isDenied ? (
+      {identity.isSignedToken ? (
         <p class="dim">Sign in with an API key to see quotas and refusals.</p>
       ) : (
-        <Shown of={loaded} what="quotas">
-          {(found) =>
-            found && (
-              <>
-                <SilentNodes report={found.report} />
-                <dl class="facts tiles">
-                  {quotasOf(found, found.report).map((quota) => (
-                    <div key={quota.title}>
-                      <dt>{quota.title}</dt>
-                      <dd>
-                        <QuotaMeter {...quota} />
-                      </dd>
-                    </div>
-                  ))}
-                </dl>
-                <Refusals report={found.report} />
-                <Latency report={found.report} />
-              </>
-            )
-          }
-        </Shown>
+        <Report identity={identity} />
       )}
       <StoredGroups />
     </div>
+  )
+}
+
+function Report({ identity: { insi } }: PageProps) {
+  const loaded = useLoaded((signal) => insi.limits.report({ signal }), [], { refreshMs: REFRESH_MS })
+  return (
+    <Shown of={loaded} what="quotas">
+      {(found) => (
+        <>
+          <SilentNodes report={found.report} />
+          <dl class="facts tiles">
+            {quotasOf(found, found.report).map((quota) => (
+              <div key={quota.title}>
+                <dt>{quota.title}</dt>
+                <dd>
+                  <QuotaMeter {...quota} />
+                </dd>
+              </div>
+            ))}
+          </dl>
+          <Refusals report={found.report} />
+          <Latency report={found.report} />
+        </>
+      )}
+    </Shown>
   )
 }
 

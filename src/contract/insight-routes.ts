@@ -166,7 +166,7 @@ export const AUDIT = route('read', VIEWER, {
     'Lists administrative changes and who made them, newest first. `next` is null on the last page. See [Audit log](API-REFERENCE.md#audit-log).',
 })
 
-/** Their handlers also call requireEverything(). They work while a tenant is at its rate limit. */
+/** Their handlers also call requireEverything() or requireMonitor(). They work while a tenant is at its rate limit. */
 const ACTIVITY = {
   listener: 'public',
   auth: 'any',
@@ -337,5 +337,6 @@ export const MONITOR = route('node', ACTIVITY, {
   answer: 'an event stream. The request needs Accept: text/event-stream',
   produces: 'text/event-stream',
   errors: ['INVALID_PARAMETER', 'COMMAND_FAILED'],
-  meaning: `Sends \`"OK"\`, and then a line of Redis's \`MONITOR\` for each command of the tenant on any node. ${FOR_READERS}`,
+  meaning:
+    'Sends `"OK"`, and then a line of Redis\'s `MONITOR` for each command of the tenant on any node. Needs an API key that may read everything.',
 })

@@ -141,6 +141,8 @@ export const TENANT_KEYS = {
       role: optional(choice(...ROLES)),
       /** Only for the console, which names it in all its other requests. */
       identityId: optional(string('9f86d081…')),
+      /** Only for the console. A signed token gets no reports about its tenant. */
+      isSignedToken: optional(boolean()),
       ...RIGHTS,
       allow: optional(
         listOf(

@@ -365,8 +365,8 @@ export const REPORTED_SLOW_GROUPS_MAX = 10
 export const CAUSE_RUNNING_MS_MIN = 50
 /** A node begins each kind of report for a tenant at most this often. They do not count toward its rate limit. */
 export const ACTIVITY_INTERVAL_MS = 100
-/** The rates in a tenant's report are the average of this time. */
-export const RATE_USAGE_MS = 5_000
+/** The rates of a tenant cover one to two such periods. That shows a flood within seconds, and gives a steady number. */
+export const RATE_PERIOD_MS = 5_000
 /** How long a node counts a tenant's refusals, and how many causes it remembers for all tenants together. */
 export const REFUSALS_KEPT_MS = 60 * 60 * 1000
 export const REFUSAL_CAUSES_MAX = 10_000

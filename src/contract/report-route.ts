@@ -1,7 +1,7 @@
 // The route with which a tenant looks after itself: how much of its quotas is left, and why its requests are refused or slow.
 // Included in routes.ts.
 import { SLOW_GROUP } from './insight-routes.ts'
-import { LATENCY_PERIOD_MS, RATE_USAGE_MS, REPORTED_SLOW_GROUPS_MAX } from './limits.ts'
+import { LATENCY_PERIOD_MS, RATE_PERIOD_MS, REPORTED_SLOW_GROUPS_MAX } from './limits.ts'
 import { optionalField, route } from './route.ts'
 import { choice, count, integer, listOf, nullable, object, optional, quantity, string, time } from './shape.ts'
 import type { ValueOf } from './shape.ts'
@@ -79,7 +79,7 @@ export const OWN_LIMITS = route('read', TENANT_ROUTE, {
   errors: ['PERMISSION_DENIED'],
   meaning:
     "Returns the usage and limits of the caller's tenant. If a limit is absent, there is no limit. " +
-    `\`report\` has the requests per second in the last ${RATE_USAGE_MS / 1000} seconds, and the refusals of about the last hour, from \`since\`. ` +
+    `\`report\` has the requests per second in the last ${RATE_PERIOD_MS / 1000} to ${RATE_PERIOD_MS / 500} seconds, and the refusals of about the last hour, from \`since\`. ` +
     `Its \`latency\` covers the last ${LATENCY_PERIOD_MS / 60_000} to ${LATENCY_PERIOD_MS / 30_000} minutes, and [says who has caused it](ON-CALL.md#is-it-me-or-the-cluster). ` +
     `\`slow\` has the first ${REPORTED_SLOW_GROUPS_MAX} \`groups\` of \`activity/slow\`, without what the caller may not read. ` +
     'It lacks `silent_nodes`, and the earlier refusals of `partial_nodes`. ' +

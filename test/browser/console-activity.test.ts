@@ -66,12 +66,10 @@ test('the age of a slow command does not depend on the clock of the browser', as
   expect(await textOf(page)).not.toMatch(/\dh ago/)
 })
 
-test('a restricted key is led to its latency and slow commands, and causes no refusal on the way', async () => {
+test('a restricted key sees its latency and slow commands, and causes no refusal on the way', async () => {
   for (const name of ['hr:salary', 'pub:page']) await runSlowScript(name)
   const reader = await insi.keys.create('web', { permissions: ['read'], keyPrefixes: ['pub:'] })
-  const page = await opened(reader.key, 'page=activity')
-  await shows(page, 'This page needs an API key that may read everything.')
-  await page.run("document.querySelector('.empty a').click()")
+  const page = await opened(reader.key, 'page=usage')
   await shows(page, 'The slowest ones mostly waited for')
   expect(await textOf(page)).toContain('pub:page')
   expect(await textOf(page)).not.toContain('salary')

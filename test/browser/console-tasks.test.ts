@@ -332,14 +332,13 @@ test('see which queue is backed up, who is connected, what is slow and which key
   }
 })
 
-test('a restricted API key is not offered the activity, and a token is told why it cannot see it', async () => {
+test('a restricted API key is not offered the activity, nor is a token', async () => {
   const { key } = await shop.keys.create('carts', { permissions: ['read'], keyPrefixes: ['cart:'] })
   const restricted = await signedIn(key)
   expect(await restricted.run("return document.querySelector('nav').innerText")).not.toContain('Activity')
   await chromium.forget()
   const page = await signedIn(await shop.keys.createToken({ permissions: ['read'], allKeys: true }))
-  await click(page, 'Activity')
-  await shows(page, 'This page needs an API key that may read everything.')
+  expect(await page.run("return document.querySelector('nav').innerText")).not.toContain('Activity')
 })
 
 test('create an API key for prefixes with a space or a comma', async () => {

@@ -90,4 +90,5 @@ test('a token for one database sees its groups, and why it gets no quotas', asyn
   await shows(page, 'a:mine:')
   await shows(page, 'Sign in with an API key to see quotas and refusals.')
   expect(await page.run(`return document.querySelector('.usage [role=alert]')`)).toBeNull()
+  expect((await insi.limits.report()).report.refusals).toEqual([])
 })

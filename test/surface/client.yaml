@@ -2237,6 +2237,7 @@ insi-client:
             - admin
             - viewer
           identityId?: string
+          isSignedToken?: boolean
           allow?:
             ReadonlyArray of:
               permissions:

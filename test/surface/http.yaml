@@ -2763,6 +2763,7 @@ routes:
         - viewer
         - admin
       identity_id?: string
+      is_signed_token?: boolean
       permissions: array of string or null
       spaces: array of string or null
       key_prefixes: array of string or null

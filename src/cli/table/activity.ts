@@ -31,7 +31,7 @@ export const ACTIVITY_COMMANDS = commandsOf('key', {
     load: async () => (await import('../actions/activity.ts')).clients,
   },
   'activity slow': {
-    summary: 'List slow scripts and commands. In a terminal, they are grouped, longest run first.',
+    summary: 'List slow scripts and commands in groups, longest run first.',
     details:
       'RAN MS is the running time of all COUNT commands together, and LONGEST that of a single one. WAITED is the longest wait.',
     flags: [ROWS],

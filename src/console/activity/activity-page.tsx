@@ -1,15 +1,12 @@
 // Answers the four questions of a developer on call. Each has a short answer at the top, which leads to its table.
 import type { ComponentChildren } from 'preact'
-import { useState } from 'preact/hooks'
 import { backedUpFirst, backlogOf } from '../../client/activity.ts'
-import { ClientError } from '../../client/errors.ts'
 import type { SlowGroup } from '../../contract/insight-routes.ts'
 import { ACTIVITY_ROWS_MAX, CAUSE_RUNNING_MS_MIN } from '../../contract/limits.ts'
 import { linkTo, useView } from '../address.ts'
 import { counted, nameText, number } from '../format.ts'
 import { Shown, useLoaded } from '../loaded.tsx'
 import type { Loaded } from '../loaded.tsx'
-import { Empty } from '../parts.tsx'
 import type { PageProps } from '../session.ts'
 import { tally } from './client-groups.ts'
 import {
@@ -40,27 +37,13 @@ interface Question {
 }
 
 export function ActivityPage({ identity }: PageProps) {
-  // Only the server knows a signed token from an API key.
-  const [isDenied, setDenied] = useState(false)
-  if (!isDenied) return <Questions identity={identity} onDenied={() => setDenied(true)} />
-  return (
-    <Empty title="This page needs an API key that may read everything.">
-      <p>
-        It shows the names of all keys and clients. <a href={linkTo({ page: 'usage' })}>Usage</a> shows latency and slow
-        commands to every API key.
-      </p>
-    </Empty>
-  )
-}
-
-function Questions({ identity, onDenied }: PageProps & { readonly onDenied: () => void }) {
   const { show = 'queues' } = useView()
   const { activity } = identity.insi
   const limit = ROWS_SHOWN
-  const queues = useAnswer(onDenied, (signal) => activity.collections({ signal }))
-  const clients = useAnswer(onDenied, (signal) => activity.clients({ limit: ACTIVITY_ROWS_MAX, signal }))
-  const slow = useAnswer(onDenied, (signal) => activity.slow({ limit, signal }))
-  const hot = useAnswer(onDenied, (signal) => activity.hotKeys({ limit, signal }))
+  const queues = useAnswer((signal) => activity.collections({ signal }))
+  const clients = useAnswer((signal) => activity.clients({ limit: ACTIVITY_ROWS_MAX, signal }))
+  const slow = useAnswer((signal) => activity.slow({ limit, signal }))
+  const hot = useAnswer((signal) => activity.hotKeys({ limit, signal }))
   const questions = new Map([
     ['queues', questionOf('Which queue is backed up?', queues, fullestQueue, Queues)],
     ['clients', questionOf('Who is connected?', clients, clientCount, Clients)],
@@ -104,12 +87,8 @@ function Questions({ identity, onDenied }: PageProps & { readonly onDenied: () =
   )
 }
 
-function useAnswer<Answer>(onDenied: () => void, load: (signal: AbortSignal) => Promise<Answer>): Loaded<Answer> {
-  const fail = (error: unknown): never => {
-    if (error instanceof ClientError && error.code === 'PERMISSION_DENIED') onDenied()
-    throw error
-  }
-  return useLoaded((signal) => load(signal).catch(fail), [], { refreshMs: REFRESH_INTERVAL_MS })
+function useAnswer<Answer>(load: (signal: AbortSignal) => Promise<Answer>): Loaded<Answer> {
+  return useLoaded(load, [], { refreshMs: REFRESH_INTERVAL_MS })
 }
 
 /** Why the last answer may no longer be true. */

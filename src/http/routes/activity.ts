@@ -13,7 +13,7 @@ import {
 } from '../../contract/limits.ts'
 import { OWN_LIMITS } from '../../contract/report-route.ts'
 import { TRUNCATED_HEADER } from '../../contract/route.ts'
-import { requireEverything, requireTeam } from '../../services/access/grants.ts'
+import { requireEverything, requireMonitor, requireTeam } from '../../services/access/grants.ts'
 import type { Caller } from '../../services/requests/caller.ts'
 import { KeyedSemaphore } from '../../services/requests/keyed-semaphore.ts'
 import type { Handlers, HttpDeps } from '../context.ts'
@@ -30,22 +30,23 @@ const rowsOf = (limit: number | null): number => Math.min(limit || ITERATE_LIMIT
 
 export function activityHandlers(deps: HttpDeps, trustedProxies: NetworkList): Handlers {
   const turns = new KeyedSemaphore<string>({ runningMax: 1, waitingMax: WAITING_MS_MAX / ACTIVITY_INTERVAL_MS })
-  const turnOf = (caller: Caller, report: string): Promise<void> =>
+  const inTurn = <Result>(queue: string, work: () => Promise<Result>): Promise<Result> =>
     new Promise((resolve, reject) => {
-      const pause = (): Promise<void> => (resolve(), delay(deps.clock, ACTIVITY_INTERVAL_MS))
-      turns.run(`${caller.tenantId} ${report}`, pause).catch(reject)
+      const turn = () => Promise.all([work().then(resolve, reject), delay(deps.clock, ACTIVITY_INTERVAL_MS)])
+      turns.run(queue, turn).catch(reject)
     })
   const begin = (caller: Caller, report: string): Promise<void> => {
     requireEverything(caller)
-    return turnOf(caller, report)
+    return inTurn(`${caller.tenantId} ${report}`, () => Promise.resolve())
   }
   const reportsFor = (caller: Caller, report: string) => begin(caller, report).then(() => deps.activityOf(caller))
   return {
     ...routeHandler(OWN_LIMITS, async ({ report }, { caller, consistency }) => {
       requireTeam(caller)
-      if (report) await turnOf(caller, 'report')
       const own = await deps.services.limits.own(caller, consistency)
-      return report ? { ...own, report: await deps.reportOf(caller) } : own
+      // Each API key and account has its own queue, so that one device cannot keep the report from the team.
+      const queue = `${caller.presentedKeyUuid} ${caller.account?.name ?? ''}`
+      return report ? { ...own, report: await inTurn(queue, () => deps.reportOf(caller)) } : own
     }),
     ...routeHandler(COLLECTIONS, async (input, { caller, consistency, headers, signal }) => {
       await begin(caller, 'collections')
@@ -77,7 +78,7 @@ export function activityHandlers(deps: HttpDeps, trustedProxies: NetworkList): H
       return { ...report, keys: report.keys.slice(0, count) }
     }),
     [MONITOR.name]: (ctx) => {
-      requireEverything(callerOf(ctx))
+      requireMonitor(callerOf(ctx))
       if (ctx.req.method === 'HEAD') return sendStreamHead(ctx)
       if (!wantsEventStream(ctx.req)) throw insiError('INVALID_PARAMETER', 'Send the header Accept: text/event-stream')
       const client = { token: presentedToken(ctx) ?? '', address: clientAddressOf(ctx, trustedProxies) }

@@ -15,6 +15,7 @@ import {
   TENANT_RESTORE,
   limitWarnings,
 } from '../../contract/tenant-routes.ts'
+import { usesSignedToken } from '../../services/requests/caller.ts'
 import type { TenantLimits } from '../../state/commands/commands.ts'
 import { sendJson, warn } from '../answers.ts'
 import { checksumsIn, unchecked } from '../blobs/checksums.ts'
@@ -87,7 +88,10 @@ export function tenantHandlers(deps: HttpDeps): Handlers {
     ),
     ...routeHandler(TENANT_KEYS.own, (_input, { caller, ctx }) => ({
       ...apiKeys.own(caller),
-      ...(ctx.state.session !== null && { identityId: ctx.state.session.identityIdOf(caller) }),
+      ...(ctx.state.session !== null && {
+        identityId: ctx.state.session.identityIdOf(caller),
+        isSignedToken: usesSignedToken(caller),
+      }),
     })),
     [TENANT_KEYS.signing.name]: async (ctx) => {
       // The cookie keeps the key from scripts.

@@ -1,7 +1,7 @@
 // Sends a connection the commands of its tenant. It keeps asking each node for the latest ones (see services/monitoring/command-feeds.ts).
 import { delay } from '../../base/clock.ts'
 import { MONITORS_MAX, MONITORS_PER_TENANT_MAX } from '../../contract/limits.ts'
-import { mayReadEverything, requireEverything } from '../../services/access/grants.ts'
+import { mayMonitor, requireMonitor } from '../../services/access/grants.ts'
 import { monitorLine, withoutArguments } from '../../services/monitoring/command-feeds.ts'
 import type { Content, FeedLine, FeedPage, FeedPosition } from '../../services/monitoring/command-feeds.ts'
 import { nodeAt } from '../../services/monitoring/node-reports.ts'
@@ -16,7 +16,7 @@ const POLL_MS = 100
 export async function startMonitor(connection: RedisConnection): Promise<void> {
   if (connection.transaction.isOpen) throw new RedisError("ERR MONITOR isn't allowed inside a transaction")
   const caller = await connection.authenticated()
-  requireEverything(caller)
+  requireMonitor(caller)
   if (connection.monitor !== null || connection.isClosed) return
   const { monitors } = connection.deps
   const ownCount = [...monitors.values()].filter((tenantId) => tenantId === caller.tenantId).length
@@ -104,7 +104,7 @@ class Monitor {
     await this.#pauseAfterReply
     const caller = await connection.currentCaller().catch(() => null)
     if (!connection.deps.monitors.has(this)) return
-    if (caller?.tenantId !== this.#tenantId || !mayReadEverything(caller)) {
+    if (caller?.tenantId !== this.#tenantId || !mayMonitor(caller)) {
       connection.monitor?.stop()
       return connection.finish()
     }

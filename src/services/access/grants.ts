@@ -190,6 +190,13 @@ export function requireEverything(caller: Granted): void {
     throw insiError('PERMISSION_DENIED', 'This needs an API key or a ServiceAccount that may read everything')
 }
 
+/** MONITOR also shows arguments that are never stored, and an account can belong to another team. */
+export const mayMonitor = (caller: Granted): boolean => caller.account === undefined && mayReadEverything(caller)
+
+export function requireMonitor(caller: Granted): void {
+  if (!mayMonitor(caller)) throw insiError('PERMISSION_DENIED', 'This needs an API key that may read everything')
+}
+
 /** Whether the caller has the permission for all values and cache entries. */
 export function hasAllKeys({ grants }: Granted, permission: Permission): boolean {
   const isFor = (rule: Rule, space: GrantSpace): boolean =>

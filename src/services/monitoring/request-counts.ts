@@ -85,10 +85,10 @@ function operationKindOf({ name, addressLimiter, commands }: Route): OperationKi
 }
 
 /** Null for streams, and for requests from operators and probes, which would hide those from applications. */
-function loadKindOf({ commands, kind, linkable, listener, stream, upload }: Route): LoadKind | null {
+function loadKindOf({ commands, kind, linkable, listener, name, stream, upload }: Route): LoadKind | null {
   // Redis commands are counted one by one.
   if (listener !== 'public' || stream === true || commands === true) return null
-  // The duration of uploads and downloads depends on the size of the file and on the client.
-  if (kind === 'node' || upload === true || linkable === true) return 'other'
+  // The duration of uploads and downloads depends on the size of the file and on the client. A report waits for silent nodes.
+  if (kind === 'node' || name === 'limits' || upload === true || linkable === true) return 'other'
   return kind === 'read' ? 'reads' : 'writes'
 }

@@ -1,13 +1,11 @@
 // How many requests this node gets from each tenant, how long they take, and which part of that time the tenant has caused itself.
 import type { Clock } from '../../base/clock.ts'
+import { RecentCounters } from '../../base/recent-counters.ts'
 import { RecentMap } from '../../base/recent-map.ts'
-import { LATENCY_BUCKETS_MS, LATENCY_PERIOD_MS } from '../../contract/limits.ts'
+import { LATENCY_BUCKETS_MS, LATENCY_PERIOD_MS, RATE_PERIOD_MS } from '../../contract/limits.ts'
 import type { Latency } from '../../contract/report-route.ts'
 import type { TenantId } from '../../state/commands/commands.ts'
 import { RATE_ENTRIES_MAX } from '../admission/rates/accounts.ts'
-
-/** Short enough to show a flood within seconds, and long enough for a steady number. */
-const RATE_PERIOD_MS = 5_000
 
 /** The last one has no upper bound. */
 const BUCKETS = LATENCY_BUCKETS_MS.length + 1
@@ -17,53 +15,9 @@ const [COUNTS, DURATIONS, OWN, REQUESTS] = [0, BUCKETS, 2 * BUCKETS, 3 * BUCKETS
 const sum = (amounts: readonly number[]): number => amounts.reduce((all, one) => all + one, 0)
 const bucketsAt = (counters: readonly number[], start: number): number[] => counters.slice(start, start + BUCKETS)
 
-/** Counters that only grow. Their values at the start of this period and of the one before show what is recent. */
-class Counters {
-  readonly #length: number
-  readonly #periodMs: number
-  readonly #values: Float64Array
-  #endMs: number
-
-  constructor(length: number, periodMs: number, nowMs: number) {
-    this.#length = length
-    this.#periodMs = periodMs
-    this.#values = new Float64Array(3 * length)
-    this.#endMs = nowMs + periodMs
-  }
-
-  add(at: number, amount: number): void {
-    this.#values[at] = (this.#values[at] ?? 0) + amount
-  }
-
-  turnTo(nowMs: number): void {
-    if (nowMs < this.#endMs) return
-    const isNext = nowMs < this.#endMs + this.#periodMs
-    this.#values.copyWithin(this.#length, 0)
-    if (!isNext) this.#values.copyWithin(this.#length, 0)
-    this.#endMs = (isNext ? this.#endMs : nowMs) + this.#periodMs
-  }
-
-  totals(): number[] {
-    return Array.from(this.#values.subarray(0, this.#length))
-  }
-
-  /** The growth of `count` counters together. */
-  recent(nowMs: number, first: number, count = 1): number {
-    this.turnTo(nowMs)
-    let growth = 0
-    for (let at = first; at < first + count; at += 1)
-      growth += (this.#values[at] ?? 0) - (this.#values[2 * this.#length + at] ?? 0)
-    return growth
-  }
-
-  perSecond(nowMs: number, at: number): number {
-    return (this.recent(nowMs, at) * 1_000) / (nowMs - this.#endMs + 2 * this.#periodMs)
-  }
-}
-
 interface Traffic {
-  readonly rate: Counters
-  readonly counters: Counters
+  readonly rate: RecentCounters
+  readonly counters: RecentCounters
   rejected: number
 }
 
@@ -130,8 +84,8 @@ export class TenantTraffic {
   }
 
   #open(tenantId: TenantId, nowMs: number): Traffic {
-    const counters = new Counters(REQUESTS + 1, LATENCY_PERIOD_MS, nowMs)
-    const traffic = { rate: new Counters(1, RATE_PERIOD_MS, nowMs), counters, rejected: 0 }
+    const counters = new RecentCounters(REQUESTS + 1, LATENCY_PERIOD_MS, nowMs)
+    const traffic = { rate: new RecentCounters(1, RATE_PERIOD_MS, nowMs), counters, rejected: 0 }
     this.#tenants.set(tenantId, traffic)
     return traffic
   }

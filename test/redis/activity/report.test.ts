@@ -3,8 +3,9 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { connect } from '../../../src/client/index.ts'
 import type { InsiClient } from '../../../src/client/index.ts'
 import { parseServiceAccounts } from '../../../src/config/service-accounts.ts'
-import { RATE_USAGE_MS } from '../../../src/contract/limits.ts'
+import { RATE_PERIOD_MS } from '../../../src/contract/limits.ts'
 import { API_PREFIX } from '../../../src/contract/route.ts'
+import { eventually } from '../../support/eventually.ts'
 import { ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
 import { ownerIn, testIssuer } from '../../support/service-accounts.ts'
@@ -129,19 +130,35 @@ test('the rates count what the limits count', async () => {
   await redis.line('MGET a b c d')
   await call('get?key=a', undefined, slow.key)
   await call('events', { topic: 'a', data: 1 })
-  const rate = (count: number): number => (count * 1_000) / RATE_USAGE_MS
+  const rate = (count: number): number => (count * 1_000) / RATE_PERIOD_MS
   expect((await insi.withKey(slow.key).limits.report()).report.rates).toEqual({
     dataRequestsPerSecond: rate(5),
     eventRequestsPerSecond: rate(1),
     key: { requestsPerSecond: rate(1), limit: 1_000 },
   })
-  frozenMs += 2 * RATE_USAGE_MS
-  aheadMs += 2 * RATE_USAGE_MS
+  frozenMs += 2 * RATE_PERIOD_MS
+  aheadMs += 2 * RATE_PERIOD_MS
   expect((await insi.limits.report()).report.rates).toEqual({
     dataRequestsPerSecond: 0,
     eventRequestsPerSecond: 0,
     key: null,
   })
+})
+
+test('a device that floods the report keeps nobody else from it, and is not a slow command', async () => {
+  const device = await insi.keys.create('device', { permissions: ['write'], keyPrefixes: ['device:'] })
+  const ask = (token: string) => call('limits?report=true', undefined, token)
+  const flood: Promise<unknown>[] = []
+  let isFull = false
+  await eventually('the device is refused', async () => {
+    for (let count = 0; count < 20; count++)
+      flood.push(ask(device.key).then(({ status }) => (isFull ||= status === 503)))
+    return isFull || undefined
+  })
+  const statuses = (await Promise.all(Array.from({ length: 5 }, () => ask(key)))).map(({ status }) => status)
+  expect(statuses).toEqual([200, 200, 200, 200, 200])
+  await Promise.all(flood)
+  expect((await insi.limits.report()).report.slow.map(({ example }) => example.command)).not.toContain('limits')
 })
 
 test('the users of an application get no report', async () => {

@@ -219,6 +219,11 @@ test('an account manages no keys and opens no links', async () => {
   expect((await node.http.call('public', `${API_PREFIX}/blob/get?key=a&token=${token}`)).status).toBe(401)
 })
 
+test('an account does not see the commands of others', async () => {
+  expect(await (await node.connect(token)).line('MONITOR')).toEqual(error('NOPERM'))
+  expect((await call('/activity/monitor', token)).status).toBe(403)
+})
+
 test('connections, streams and uploads outlive their token and its signing key', async () => {
   const [redis, socket] = [await node.connect(token), await subscribe(token)]
   const place = { host: '127.0.0.1', port: node.http.port('public'), path: `${API_PREFIX}/blob/set?key=file` }
