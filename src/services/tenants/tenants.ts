@@ -115,13 +115,18 @@ export function createTenants(
         deleteWithReplaced(reader, requester, keyUuid, (step, one) =>
           proposer.submit(once(step, { type: 'key.delete', timeMs, tenantId, keyUuid: one })),
         )
+      const owner = reader.key(keyUuid)
       const result = await (kind === 'entity'
         ? proposer.submit(once(requester, { type: 'entity.delete', timeMs, keyUuid }))
         : deleteKey(tenantIdOf()))
       // Wait even if the key is already gone, because its deletion may not have reached all nodes yet.
       await revocations.settle()
+      // A rotation without an overlap removes the key, which would look as if the tenant were gone.
+      const isLeft = result.ok
+        ? result.entityId === undefined
+        : result.code === 'API_KEY_NOT_FOUND' && owner && reader.tenant(owner.tenantId)?.status === 'active'
+      if (kind === 'entity' && isLeft) throw insiError('INVALID_TARGET_KEY', ROTATED_MEANWHILE)
       if (!result.ok) throw rejectionErrorForTarget(result.code, result.details)
-      if (kind === 'entity' && result.entityId === undefined) throw insiError('INVALID_TARGET_KEY', ROTATED_MEANWHILE)
     },
   }
 }

@@ -167,11 +167,14 @@ describe('deleting a tenant', () => {
     expect(await work({ key: owner }, successor)).toEqual([false, false])
   })
 
-  test('does not report success if its key is replaced at the same moment', async () => {
-    const keys = [{ id: owner, key: owner }]
-    const undo = rotateMeanwhile(keys, 1)
-    const answer = await admin('api/delete', { key: owner }).finally(undo)
-    expect(answer.text).toContain('The tenant was not deleted')
-    expect(await work(...keys.slice(1))).toEqual([true])
-  })
+  test.each([60_000, 0])(
+    'says that it is still there if its key is replaced at the same moment, with overlap %d',
+    async (overlapMs) => {
+      const keys = [{ id: owner, key: owner }]
+      const undo = rotateMeanwhile(keys, 1, overlapMs)
+      const answer = await admin('api/delete', { key: owner }).finally(undo)
+      expect(answer.text).toContain('The tenant was not deleted')
+      expect(await work(...keys.slice(1))).toEqual([true])
+    },
+  )
 })
