@@ -15,6 +15,18 @@ export function saveFile(name: string, ...content: readonly BlobPart[]): void {
   URL.revokeObjectURL(link.href)
 }
 
+/** If the browser has no room for a blob, only reading it fails, and a download fails without telling the page. */
+async function storedBlob(chunks: BlobPart[]): Promise<Blob> {
+  const blob = new Blob(chunks)
+  await blob
+    .slice(-1)
+    .arrayBuffer()
+    .catch(() => {
+      throw new Error('This browser has no room for the file. Use insic, or a window that is not private.')
+    })
+  return blob
+}
+
 /**
  * Receives and saves a file, and returns a sentence about it. A proxy can end a cut response like a whole one, so `chunks` must throw if
  * something is missing.
@@ -34,15 +46,16 @@ export async function download(
       pending.push(chunk as Uint8Array<ArrayBuffer>)
       sizeBytes += chunk.length
       if (sizeBytes - packedBytes >= PART_BYTES) {
-        parts.push(new Blob(pending))
+        parts.push(await storedBlob(pending))
         ;[pending, packedBytes] = [[], sizeBytes]
       }
       report(`Received ${sizeText(sizeBytes)}.`, expectedBytes && sizeBytes / expectedBytes)
     }
+    parts.push(await storedBlob(pending))
   } catch (error) {
     report(`Nothing was saved. ${sizeText(sizeBytes)} had arrived.`)
     throw error
   }
-  saveFile(name, ...parts, new Blob(pending))
+  saveFile(name, ...parts)
   return `Saved ${nameText(name)} (${sizeText(sizeBytes)}).`
 }

@@ -275,6 +275,17 @@ describe('files', () => {
     expect(await page.run('return saved.length')).toBe(0)
   })
 
+  test('a file that the browser has no room for is not called saved', async () => {
+    await insi.blobs.set('large.txt', 'much text')
+    const page = await opened('#page=files&key=large.txt')
+    await shows(page, 'much text')
+    // Such a blob only fails when it is read.
+    await page.run("Blob.prototype.arrayBuffer = () => Promise.reject(new DOMException('', 'NotReadableError'))")
+    await press(page, 'Download')
+    await shows(page, 'This browser has no room')
+    expect(await page.run('return saved.length')).toBe(0)
+  })
+
   test('an open file shows its new content, whoever has replaced it', async () => {
     await insi.blobs.set('open.txt', 'the first')
     const page = await opened('#page=files&key=open.txt')
