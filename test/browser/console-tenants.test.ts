@@ -77,6 +77,16 @@ test('deleting a tenant whose keys were replaced meanwhile deletes the tenant', 
   expect(await works(key)).toBe(false)
 })
 
+test('a name is confirmed as the page shows it', async () => {
+  const { key } = await root.entities.create(' odd  na\tme ')
+  const page = await rowOf('odd')
+  await press(page, 'Delete')
+  await shows(page, 'To confirm')
+  await submit(page, { name: await textOf(page, 'td a') })
+  await shows(page, 'No name contains')
+  expect(await works(key)).toBe(false)
+})
+
 test('a backup is only saved if it is whole', async () => {
   const page = await opened('#page=cluster', 'Back up now')
   // A proxy ends its response normally when the node dies.
@@ -155,6 +165,10 @@ test('root replaces all API keys of a tenant, with an overlap or at once', async
   const third = (await newKeysOn(page)).filter((key) => !second.includes(key))
   expect(await Promise.all([own, app, ...second].map(works))).toEqual([false, false, false, false])
   expect(await Promise.all(third.map(works))).toEqual([true, true])
+  const [thirdOwn = '', thirdApp] = third
+  await root.withKey(thirdOwn).keys.rotate(thirdOwn, { overlapMs: 0 })
+  await lacks(page, thirdOwn)
+  expect(await newKeysOn(page)).toContain(thirdApp)
 })
 
 describe('a restore', () => {
@@ -235,7 +249,7 @@ describe('a restore', () => {
     expect(await root.withKey(key).values.get('k')).toBe('old')
   })
 
-  test('brings back a deleted tenant from a compressed and encrypted file', async () => {
+  test('brings back a deleted tenant from a compressed and encrypted file, also without HTTPS', async () => {
     const old = await tenantWith('lost', 'v')
     const secret = await generateIdentity()
     const encrypter = new Encrypter()
@@ -243,6 +257,7 @@ describe('a restore', () => {
     const backup = await encrypter.encrypt(zstdCompressSync(await backUp()))
     await root.entities.delete(old)
     const page = await opened('#page=tenants&find=lost', 'New tenant')
+    await page.run('delete Crypto.prototype.subtle')
     await chooseFile(page, 'Restore a tenant', backup)
     await shows(page, 'Secret key of the backup')
     const enter = (text: string) =>

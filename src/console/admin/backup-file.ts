@@ -8,6 +8,13 @@ export async function isEncrypted(file: Blob): Promise<boolean> {
 
 /** `secrets` is a key, or the content of a file with keys. */
 export async function decryptedFile(file: Blob, secrets: string): Promise<Blob> {
+  // Browsers only offer crypto.subtle with HTTPS and on localhost. This error makes the library use its own code.
+  if (!('subtle' in crypto))
+    Object.defineProperty(crypto, 'subtle', {
+      get: () => {
+        throw new DOMException('This needs HTTPS.', 'NotSupportedError')
+      },
+    })
   const open = async (): Promise<ReadableStream> => {
     const decrypter = new Decrypter()
     for (const [key] of secrets.matchAll(/AGE-SECRET-KEY-[\dA-Z-]+/g)) decrypter.addIdentity(key)

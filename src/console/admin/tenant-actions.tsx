@@ -100,12 +100,15 @@ export function KeyReplacement({ onChange, tenant }: TenantProps) {
     const { hasChosenKey, key, name, otherKeys } = await insi.entities.rotate(tenant.scopeUuid, { overlapMs })
     onChange()
     return (
-      <WhileValid exists={tenantKeyExists(insi, key)}>
+      <>
         <p>
           Copy the new API keys of {nameText(name)} now. The old ones{' '}
           {overlapMs === 0 ? 'no longer work' : `work for another ${duration(overlapMs)}`}.
         </p>
-        {[{ name: 'Its own', key }, ...otherKeys].map((one) => (
+        <p>
+          <TenantKey insi={insi} name={name} apiKey={key} />
+        </p>
+        {otherKeys.map((one) => (
           <p key={one.key}>
             {nameText(one.name) || 'An alias'}: <KeyText apiKey={one.key} />
           </p>
@@ -116,7 +119,7 @@ export function KeyReplacement({ onChange, tenant }: TenantProps) {
             again, because that key can get the new aliases.
           </p>
         )}
-      </WhileValid>
+      </>
     )
   }
   return (
@@ -163,10 +166,12 @@ export function Confirmation({ warning }: { readonly warning: string }) {
   )
 }
 
+const asShown = (name: string): string => nameText(name).replaceAll(/\s+/g, ' ').trim()
+
 /** Returns the tenant as it is now. Throws unless its name was entered. */
 export async function confirmedTenant(field: Fields, { insi }: Work, scopeUuid: string): Promise<EntityInsight> {
   const tenant = await currentTenant(insi, scopeUuid)
-  if (field('name') !== tenant.name) throw new Error("This is not the tenant's name.")
+  if (asShown(field('name')) !== asShown(tenant.name)) throw new Error("This is not the tenant's name.")
   return tenant
 }
 
