@@ -84,7 +84,10 @@ export class Blobs extends Resource {
   async get(key: string, options: ReadOptions = {}): Promise<StoredFile | undefined> {
     requireKey(key)
     const found = await orMissing(this.http.open(BLOBS.get, { key }, options))
-    return found && new StoredFile(whole(found, sizeIn(found.headers)), found.headers)
+    if (found === undefined) return undefined
+    // The size of a compressed file says nothing about its content, but the compression has its own end.
+    const isCompressed = found.headers['content-encoding'] !== undefined
+    return new StoredFile(isCompressed ? found : whole(found, sizeIn(found.headers)), found.headers)
   }
 
   /**
