@@ -26,7 +26,13 @@ const REDIS_WORD =
   /[ \t-\r]*(?![ \t-\r])([^ \t\n\r"']*)(?:(?:"((?:[^"\\]|\\[^])*)"|'((?:[^'\\]|\\'|\\(?!'))*)')(?=[ \t-\r]|$)|(?=[ \t\n\r]|$))/y
 const ESCAPE = /\\(?:x([\da-fA-F]{2})|([^]))/g
 
-/** The line and its words have one character for each byte. Undefined if a quote is not closed, or does not end its word. */
+/** For a line that `redisWordsOf` refuses. */
+export const REDIS_QUOTE_ADVICE = `Close each quote, and put a space after it. Put JSON in single quotes: '{"a":1}'.`
+
+/**
+ * The line and its words have one character for each byte. Undefined if a quote is not closed, or does not end its word. Redis refuses the
+ * latter too, but Valkey would silently turn `{"a":1}` into `{a:1}`.
+ */
 export function redisWordsOf(line: string): string[] | undefined {
   const words: string[] = []
   REDIS_WORD.lastIndex = 0

@@ -1,5 +1,5 @@
 // Runs Redis commands in the shell. Requests have no state, so this remembers the database and collects the commands of a transaction.
-import { redisWordsOf, wordsOf } from '../../base/shell-quoted.ts'
+import { REDIS_QUOTE_ADVICE, redisWordsOf, wordsOf } from '../../base/shell-quoted.ts'
 import { InsiClient } from '../../client/client.ts'
 import type { RedisReply } from '../../client/redis.ts'
 import { printReply } from '../actions/redis.ts'
@@ -46,16 +46,10 @@ export class RedisSession {
   /** The action that runs the line, if it is a Redis command. A line that is valid for insic is one only within a transaction. */
   async actionFor(line: string): Promise<Run | undefined> {
     const command = redisWordsOf(Buffer.from(line).toString('latin1'))?.map((word) => Buffer.from(word, 'latin1'))
-    if (command === undefined) {
-      // It must not be run at once, or be missing from the transaction.
-      if (this.#queued === undefined) return undefined
-      this.#queued.push([Buffer.from('(a line with a quote that is not closed)')])
-      return () => Promise.reject(new CommandFailure(['Error: a quote is not closed. EXEC will fail.']))
-    }
-    if (command.length === 0) return undefined
+    if (command?.length === 0) return undefined
     const action: Run = (context) => this.#run(context, command)
     if (this.#queued !== undefined) return action
-    const name = nameOf(command).toLowerCase()
+    const name = String(command?.[0] ?? wordsOf(line)?.[0]).toLowerCase()
     if (name === 'insic' || name.startsWith('-') || isForInsic(wordsOf(line) ?? [])) return undefined
     // Without the names, the action says why the server cannot be asked.
     return (await this.names())?.includes(name) === false ? undefined : action
@@ -80,7 +74,12 @@ export class RedisSession {
     }
   }
 
-  async #run(context: CommandContext, command: Command): Promise<void> {
+  async #run(context: CommandContext, command: Command | undefined): Promise<void> {
+    if (command === undefined) {
+      // The transaction must not run without it.
+      this.#queued?.push([Buffer.from('(a line with invalid quotes)')])
+      throw new CommandFailure([`Error: ${REDIS_QUOTE_ADVICE}${this.#queued === undefined ? '' : ' EXEC will fail.'}`])
+    }
     const insi = new InsiClient(context.http())
     const [name, queued, db] = [nameOf(command), this.#queued, this.#selected?.db]
     let reply: RedisReply = 'OK'

@@ -67,6 +67,7 @@ test('commands are typed like in a shell, and JSON is indented', async () => {
 })
 
 test('Redis commands run as they are typed, and those of insic keep their meaning', async () => {
+  expect(await typed('HSET h f {"a":1}')).toContain(`Put JSON in single quotes: '{"a":1}'`)
   expect(await typed(String.raw`SET a "x\ty"`)).toBe('OK')
   expect(await insic('get', 'a')).toBe('x\ty\n')
   expect(await typed(String.raw`hset h 'it\'s' "\xff" à 1`)).toBe('2')
