@@ -12,6 +12,7 @@ import { topicsOf } from './reach.ts'
 import { may, useIdentity } from './session.ts'
 import type { Identity } from './session.ts'
 import { publishSnippets } from './snippets.ts'
+import { announce } from './undo.tsx'
 import { useDrafts } from './value-field.tsx'
 
 const SHOWN_MAX = 200
@@ -137,12 +138,14 @@ function EventRow({ event }: { readonly event: InsiEvent }) {
 const DRAFT = 'event'
 
 function Publish() {
-  const { http } = useIdentity()
+  const identity = useIdentity()
   const drafts = useDrafts()
   const [{ data = '', topic = '' }] = useState(drafts.get(DRAFT)?.fields ?? {})
   const publish = async (field: Fields): Promise<void> => {
     const sent = drafts.get(DRAFT)
-    await publishText(http, field('topic'), field('data'))
+    await publishText(identity.http, field('topic'), field('data'))
+    // The list may show other topics, or none.
+    announce(identity, 'The event was published.')
     if (drafts.get(DRAFT) === sent) drafts.delete(DRAFT)
   }
   const keep = (fields: Readonly<Record<string, string>>): void =>

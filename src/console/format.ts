@@ -133,7 +133,13 @@ export function errorNotice(error: unknown): string {
 }
 
 /** Those whose label is not their name with spaces. */
-const FIELD_LABELS: Readonly<Record<string, string>> = { ttl_ms: 'Expires in', key_name: 'Name', new_value: 'Value' }
+const FIELD_LABELS: Readonly<Record<string, string>> = {
+  ttl_ms: 'Expires in',
+  key_name: 'Name',
+  new_value: 'Value',
+  key_prefixes: 'Only keys that start with',
+  topics: 'Only these topics',
+}
 
 /** Uses labels and units, and leaves out how the console has asked. */
 function inWordsOfScreen(message: string): string {

@@ -11,7 +11,7 @@ import type { Place } from './databases.tsx'
 import { saveFile } from './download.ts'
 import { AmountField, TTL, amountOf, changesOf } from './fields.tsx'
 import type { Fields } from './fields.tsx'
-import { duration, nameText, time } from './format.ts'
+import { nameText, time } from './format.ts'
 import { ActionForm, FormButton } from './forms.tsx'
 import { Shown, useLoaded } from './loaded.tsx'
 import { Button, Empty, FactList, Snippets } from './parts.tsx'
@@ -21,6 +21,7 @@ import { CollectionView } from './redis/collection-view.tsx'
 import { unless, useIdentity } from './session.ts'
 import type { Identity } from './session.ts'
 import { snippetsOf } from './snippets.ts'
+import { TimeLeft, leftMsOf } from './time-left.tsx'
 import { useDrafts, Value, ValueField, valueOf } from './value-field.tsx'
 import type { FormDraft } from './value-field.tsx'
 import { ValueWriter } from './value-writes.ts'
@@ -126,11 +127,20 @@ function isText({ encoding }: StoredValue): boolean {
 }
 
 function factsOf(entry: StoredValue, sizeBytes: number): Facts {
-  const { expiresAt, revision, ttlMs } = entry
+  const { expiresAt, revision } = entry
   return [
     ['Size', sizeText(sizeBytes)],
     ['Revision', String(revision)],
-    ['Expires', ttlMs === null ? 'never' : `in ${duration(ttlMs)} (${time(expiresAt)})`],
+    [
+      'Expires',
+      expiresAt === null ? (
+        'never'
+      ) : (
+        <>
+          in <TimeLeft endMs={Date.parse(expiresAt)} /> ({time(expiresAt)})
+        </>
+      ),
+    ],
   ]
 }
 
@@ -147,22 +157,32 @@ interface EditorProps {
 function KeyEditor({ draft, entry, onConflict, onDone, place }: EditorProps) {
   const identity = useIdentity()
   const drafts = useDrafts()
-  const [{ fields, start }] = useState<Partial<FormDraft>>(() => drafts.get(draft) ?? { start: entry ?? undefined })
+  const [{ fields, start }] = useState<Partial<FormDraft>>(
+    () =>
+      drafts.get(draft) ?? {
+        start:
+          entry === null
+            ? undefined
+            : { ...entry, ttlMs: entry.expiresAt === null ? null : leftMsOf(Date.parse(entry.expiresAt)) },
+      },
+  )
   // The newest value that the user has seen. Saving replaces only this one.
   const [seen, setSeen] = useState(start)
   if (start === undefined || seen === undefined) return null
   const save = async (field: Fields): Promise<void> => {
     const writer = new ValueWriter(identity, place, start.key)
-    const value = valueOf(field)
+    const [value, sent] = [valueOf(field), drafts.get(draft)]
     const saving =
       entry === null
         ? writer.write({ value, revision: 0, ttlMs: amountOf(field, TTL) })
         : writer.replace(seen, value, changesOf(field, [TTL]).ttl)
-    await saving.catch((error: unknown) => {
+    const revision = await saving.catch((error: unknown) => {
       onConflict()
       throw error
     })
-    onDone()
+    if (drafts.get(draft) === sent) return onDone()
+    // The user has typed more in the meantime.
+    setSeen({ ...start, value, revision })
   }
   return (
     <>

@@ -6,11 +6,11 @@ import { bytesOf } from '../client/bytes.ts'
 import { sizeText } from '../client/monitoring.ts'
 import type { StoredEntry } from '../client/stored-entry.ts'
 import { linkTo, replace, useView } from './address.ts'
-import { clusterNowMs } from './cluster-time.ts'
-import { counted, duration, hexOf, nameText, nounOf } from './format.ts'
+import { counted, hexOf, nameText, nounOf } from './format.ts'
 import { TYPES, queryOf, textsOf, typeOf } from './key-filter.ts'
 import type { Row } from './key-filter.ts'
 import { folderOf } from './key-tree.ts'
+import { TimeLeft } from './time-left.tsx'
 
 /** The rows as they were when the user chose them, by path. */
 export type Chosen = ReadonlyMap<string, Row>
@@ -137,7 +137,13 @@ function Cells({ entry, wanted }: { readonly entry: StoredEntry; readonly wanted
       </span>
       <span class="size">{sizeText(sizeBytes)}</span>
       <span class="ttl">
-        {expiresAt === null ? 'none' : <b>{duration(Math.max(0, Date.parse(expiresAt) - clusterNowMs()))}</b>}
+        {expiresAt === null ? (
+          'none'
+        ) : (
+          <b>
+            <TimeLeft endMs={Date.parse(expiresAt)} />
+          </b>
+        )}
       </span>
       <span class="preview">{members === undefined || text !== '' ? text : <i>{counted(members, 'member')}</i>}</span>
     </>

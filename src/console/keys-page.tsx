@@ -143,7 +143,7 @@ function NewApiKey({ onChange }: { readonly onChange: () => void }) {
     const unscoped = (keyPrefixes ?? topics) && permissionWithoutScope(rule, topics ? 'keyPrefixes' : 'topics')
     if (unscoped)
       throw new Error(
-        `To ${MEANINGS[unscoped]}, it needs ${topics ? 'prefixes' : 'topics'}. Enter some, or clear that box`,
+        `To ${MEANINGS[unscoped]}, it needs ${topics ? 'prefixes' : 'topics'}. Enter some, or clear that box.`,
       )
     const spaces = SPACES.filter((one) => field(one) !== '')
     const options = {

@@ -145,7 +145,7 @@ export function Formatted({ text, isShort = false }: { readonly text: string; re
   )
 }
 
-export type Facts = readonly (readonly [term: string, fact: string])[]
+export type Facts = readonly (readonly [term: string, fact: ComponentChildren])[]
 
 export function FactList({ facts }: { readonly facts: Facts }) {
   return (

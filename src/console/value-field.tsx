@@ -3,7 +3,6 @@ import { useRef, useState } from 'preact/hooks'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { bytesOf } from '../client/bytes.ts'
 import type { EncodedValue } from '../client/bytes.ts'
-import type { RedisReply } from '../client/redis.ts'
 import type { StoredValue } from '../client/stored-entry.ts'
 import { Editor } from './editor.tsx'
 import { hexOf, indented } from './format.ts'
@@ -57,8 +56,6 @@ export interface FormDraft {
   readonly fields: Readonly<Record<string, string>>
   /** What the editor started with. Absent for a new key. */
   readonly start?: StoredValue | undefined
-  /** The value of a member that someone else has written since, and that the user was told about. Null if it was removed. */
-  readonly seen?: RedisReply
 }
 
 const draftsOf = perIdentity(() => new Map<string, FormDraft>())

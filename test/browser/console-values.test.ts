@@ -56,6 +56,17 @@ async function edit(page: Page, text: string): Promise<void> {
   await page.type(text)
 }
 
+/** The page learns it from the next response. */
+async function letTwoHoursPass(page: Page): Promise<void> {
+  await page.run(`
+    const original = fetch
+    window.fetch = async (...args) => {
+      const response = await original(...args)
+      const headers = { ...Object.fromEntries(response.headers), date: new Date(Date.now() + ${2 * HOUR_MS}).toUTCString() }
+      return new Response(response.body, { status: response.status, headers })
+    }`)
+}
+
 const endMsOf = async (name: string): Promise<number> => Date.parse((await insi.values.getEntry(name))?.expiresAt ?? '')
 
 describe('an edit changes only what was typed', () => {
@@ -95,6 +106,7 @@ test('an event is published as it was typed, and the code for a pattern publishe
     expect(text).toBe(data)
     break
   }
+  await shows(page, 'The event was published.')
   const code = await page.run("return document.querySelector('.snippets').textContent")
   expect(code).toContain('"topic": "orders.example"')
   expect(code).toContain('subscribe("orders.*")')
@@ -128,18 +140,95 @@ test.each([10 * MINUTE_MS, -YEAR_MS])('a key keeps its expiration if the clock i
   await expectKept('v')
 })
 
+test('saving and undoing do not move the expiration', async () => {
+  await insi.values.set('lease', 'v', { ttlMs: HOUR_MS })
+  const endMs = await endMsOf('lease')
+  const page = await opened('page=values&key=lease')
+  await edit(page, 'new ')
+  await press(page, 'Save')
+  await shows(page, 'Saved lease.')
+  expect(await endMsOf('lease')).toBe(endMs)
+  await press(page, 'Undo')
+  await shows(page, 'Restored lease.')
+  expect(await endMsOf('lease')).toBe(endMs)
+})
+
+test('saving keeps the TTL while an upgrade is not confirmed', async () => {
+  await insi.values.set('early', 'v', { ttlMs: HOUR_MS })
+  const page = await opened('page=values&key=early')
+  await page.run(`
+    const original = fetch
+    window.fetch = async (url, options) =>
+      (await new Response(options.body).text()).includes('keep_ttl')
+        ? Response.json({ error_type: 'UPGRADE_PENDING', code: 'UPGRADE_PENDING', message: 'Later' }, { status: 503 })
+        : original(url, options)`)
+  await edit(page, 'new ')
+  await press(page, 'Save')
+  await shows(page, 'Saved early.')
+  expect(await insi.values.getEntry('early')).toMatchObject({ value: 'new v', ttlMs: expect.any(Number) })
+})
+
+test.each(['SET', 'SADD'])('the time that is left after %s counts down', async (command) => {
+  await insi.redis([
+    [command, command, 'v'],
+    ['PEXPIRE', command, 5 * HOUR_MS],
+  ])
+  const page = await opened(`page=values&key=${command}`)
+  await shows(page, 'Expires\nin 5h')
+  await letTwoHoursPass(page)
+  await page.run("dispatchEvent(new Event('insi-session-doubted'))")
+  await shows(page, 'Expires\nin 3h')
+})
+
+test('text that is typed during a slow save stays in the editor', async () => {
+  await insi.values.set('slow', 'v')
+  const page = await opened('page=values&key=slow')
+  await edit(page, 'one ')
+  await page.run(`
+    const [original, held] = [fetch, new Promise((resolve) => (window.release = resolve))]
+    window.fetch = (...args) => held.then(() => original(...args))`)
+  await press(page, 'Save')
+  await page.type('two ')
+  await page.run('release()')
+  await shows(page, 'Saved slow.')
+  await becomes('the form is ready', () => page.run("return document.querySelector('[aria-busy=true]') === null"))
+  await press(page, 'Save')
+  await becomes('all of it is saved', async () => (await insi.values.get('slow')) === 'one two v')
+})
+
+test('typed text is there after signing in again, also if its member is gone', async () => {
+  await insi.redis(['HSET', 'card', 'gone', 'old', 'other', 'v'])
+  const page = await opened('page=values&key=card')
+  const typed = (): Promise<unknown> =>
+    page.run("return [...document.querySelectorAll('input, textarea')].map((one) => one.value).join()")
+  const signInAgain = async (meanwhile?: () => Promise<unknown>): Promise<void> => {
+    await page.run(`
+      window.original = fetch
+      window.fetch = (url, options) => original(url, { ...options, credentials: 'omit' })
+      dispatchEvent(new Event('insi-session-doubted'))`)
+    await shows(page, 'Sign in')
+    await meanwhile?.()
+    await page.run('window.fetch = original')
+    await submit(page, { key })
+    await shows(page, 'Sign out')
+  }
+  await edit(page, 'not ')
+  await signInAgain(() => insi.redis(['HDEL', 'card', 'gone']))
+  expect(await typed()).toContain('not old')
+  await press(page, 'Command')
+  await becomes('the field is ready', () => page.run("return document.activeElement.name === 'command'"))
+  await page.type('SET half')
+  await signInAgain()
+  await press(page, 'Command')
+  await becomes('the command is back', async () => String(await typed()).includes('SET half'))
+})
+
 test('undo says that a key would have expired by now', async () => {
   await insi.values.set('brief', 'v', { ttlMs: HOUR_MS })
   const page = await opened('page=values&key=brief')
   await press(page, 'Delete')
   await shows(page, 'Deleted brief.')
-  await page.run(`
-    const original = fetch
-    window.fetch = async (...args) => {
-      const response = await original(...args)
-      const headers = { ...Object.fromEntries(response.headers), date: new Date(Date.now() + ${2 * HOUR_MS}).toUTCString() }
-      return new Response(response.body, { status: response.status, headers })
-    }`)
+  await letTwoHoursPass(page)
   await press(page, 'Undo')
   await shows(page, 'would have expired by now')
   expect(await insi.values.get('brief')).toBeUndefined()

@@ -4,11 +4,12 @@ import type { CollectionType } from '../../contract/collection-types.ts'
 import { closeKey } from '../address.ts'
 import { AmountField, TTL, changesOf } from '../fields.tsx'
 import type { Fields } from '../fields.tsx'
-import { duration, number } from '../format.ts'
+import { number } from '../format.ts'
 import { FormButton } from '../forms.tsx'
 import { Shown, useLoaded } from '../loaded.tsx'
 import type { Loaded } from '../loaded.tsx'
 import { FactList } from '../parts.tsx'
+import { TimeLeft, leftMsOf } from '../time-left.tsx'
 import { KINDS } from './collection-kinds.ts'
 import { useSend } from './commands.ts'
 import { useLiveReply } from './live-reply.ts'
@@ -38,13 +39,13 @@ function Collection({ type, ...props }: ViewProps & { readonly type: CollectionT
   const key = bytesOfKey(name)
   const send = useSend(place)
   const length = useFact<number>(props, KINDS[type].length)
-  const ttl = useFact<number>(props, 'PTTL')
+  const end = useFact<number>(props, 'PEXPIRETIME')
   const changeTtl = async (field: Fields): Promise<void> => {
     const { ttl: ttlMs } = changesOf(field, [TTL])
     if (ttlMs === undefined) return
     const reply = await send(ttlMs === null ? ['PERSIST', key] : ['PEXPIRE', key, ttlMs])
     if (ttlMs !== null && reply === 0) throw new Error('This key does not exist anymore.')
-    ttl.reload()
+    end.reload()
   }
   const remove = async (): Promise<void> => {
     await send(['DEL', key])
@@ -56,10 +57,10 @@ function Collection({ type, ...props }: ViewProps & { readonly type: CollectionT
         facts={[
           ['Type', type],
           ['Length', number(length.value)],
-          ['Expires', expiryText(ttl.value)],
+          ['Expires', expiryOf(end.value)],
         ]}
       />
-      {mayWrite && ttl.value !== undefined ? (
+      {mayWrite && end.value !== undefined ? (
         <div class="actions key-actions">
           <FormButton
             label="Change TTL"
@@ -68,7 +69,7 @@ function Collection({ type, ...props }: ViewProps & { readonly type: CollectionT
             class="small secondary outline"
             action={changeTtl}
           >
-            <AmountField of={TTL} value={ttl.value < 0 ? null : ttl.value} placeholder="never, or 30m, 12h, 7d" />
+            <TtlField endMs={end.value} />
             <p>Leave it empty to remove the TTL.</p>
           </FormButton>
           <FormButton
@@ -89,7 +90,18 @@ function Collection({ type, ...props }: ViewProps & { readonly type: CollectionT
   )
 }
 
-function expiryText(ttlMs: number | undefined): string {
-  if (ttlMs === undefined) return '–'
-  return ttlMs < 0 ? 'never' : `in ${duration(ttlMs)}`
+function expiryOf(endMs: number | undefined) {
+  if (endMs === undefined) return '–'
+  return endMs < 0 ? (
+    'never'
+  ) : (
+    <>
+      in <TimeLeft endMs={endMs} />
+    </>
+  )
+}
+
+/** A separate component, so that it has what is left when the window opens. */
+function TtlField({ endMs }: { readonly endMs: number }) {
+  return <AmountField of={TTL} value={endMs < 0 ? null : leftMsOf(endMs)} placeholder="never, or 30m, 12h, 7d" />
 }

@@ -1,12 +1,11 @@
 // The forms that add and change a member of a collection.
-import { useState } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import type { RedisCommand, RedisReply } from '../../client/redis.ts'
 import { Editor } from '../editor.tsx'
 import type { Fields } from '../fields.tsx'
 import { FormButton } from '../forms.tsx'
 import { Button, LabeledInput } from '../parts.tsx'
-import { useDrafts } from '../value-field.tsx'
 import type { CollectionKind, Member } from './collection-kinds.ts'
 import { shortened, textOf } from './commands.ts'
 
@@ -15,8 +14,6 @@ export const SMALL = 'small secondary outline'
 const QUOTED_CHARS_MAX = 200
 
 interface Target {
-  /** Names the collection in drafts. */
-  readonly id: string
   readonly kind: CollectionKind
   readonly key: Uint8Array
   readonly write: (command: RedisCommand) => Promise<RedisReply>
@@ -30,9 +27,7 @@ export interface MemberProps {
 const inputsOf = ({ inputs }: CollectionKind, row: number): string[] =>
   inputs.map((input) => (row === 0 ? input : `${input} ${row + 1}`))
 
-export function AddButton({ target: { id, key, kind, write } }: { readonly target: Target }) {
-  const drafts = useDrafts()
-  const draft = `add ${id}`
+export function AddButton({ target: { key, kind, write } }: { readonly target: Target }) {
   const add = async (field: Fields): Promise<void> => {
     const rows = Array.from({ length: Number(field('rows')) }, (_, row) => inputsOf(kind, row))
     const filled = rows.filter((names, row) => row === 0 || names.some((name) => field(name) !== ''))
@@ -41,22 +36,14 @@ export function AddButton({ target: { id, key, kind, write } }: { readonly targe
     if ((await write(kind.add(key, filled.flat().map(field)))) === 0) throw new Error('It already exists.')
   }
   return (
-    <FormButton
-      label="Add"
-      class="small"
-      action={add}
-      isOpenAtFirst={drafts.has(draft)}
-      onInput={(fields) => drafts.set(draft, { fields })}
-      onClose={() => drafts.delete(draft)}
-    >
-      <AddFields kind={kind} draft={draft} />
+    <FormButton label="Add" class="small" action={add}>
+      <AddFields kind={kind} />
     </FormButton>
   )
 }
 
-function AddFields({ draft, kind }: { readonly draft: string; readonly kind: CollectionKind }) {
-  const [typed] = useState(useDrafts().get(draft)?.fields ?? {})
-  const [rowCount, setRowCount] = useState(Number(typed['rows'] ?? 1))
+function AddFields({ kind }: { readonly kind: CollectionKind }) {
+  const [rowCount, setRowCount] = useState(1)
   const names = Array.from({ length: rowCount }, (_, row) => inputsOf(kind, row)).flat()
   return (
     <>
@@ -66,10 +53,10 @@ function AddFields({ draft, kind }: { readonly draft: string; readonly kind: Col
         /^(?:Value|Element)/.test(name) ? (
           <label key={name}>
             {name}
-            <textarea name={name} spellcheck={false} defaultValue={typed[name] ?? ''} />
+            <textarea name={name} spellcheck={false} />
           </label>
         ) : (
-          <LabeledInput key={name} label={name} name={name} spellcheck={false} defaultValue={typed[name] ?? ''} />
+          <LabeledInput key={name} label={name} name={name} spellcheck={false} />
         ),
       )}
       {kind.repeatsInputs === true ? (
@@ -82,51 +69,41 @@ function AddFields({ draft, kind }: { readonly draft: string; readonly kind: Col
 }
 
 /** Saving replaces only what the user has seen. Otherwise, it says what is there now, and the user can save again. */
-export function EditButton({ member, target: { id, key, kind, write } }: MemberProps) {
+export function EditButton({ member, target: { key, kind, write } }: MemberProps) {
   const { name, value } = member
   const { change, get } = kind
-  const drafts = useDrafts()
-  const draft = `edit ${id} ${textOf(name)}`
-  const isOpen = drafts.has(draft)
+  /** The value that someone else has written since, and that the user was told about. Null if it was removed. */
+  const told = useRef<RedisReply>(undefined)
   const isEditable = typeof value === 'string' && value.length <= PEER_VALUE_SIZE_BYTES_MAX
-  if (change === undefined || get === undefined || !(isEditable || isOpen)) return null
+  if (change === undefined || get === undefined || !isEditable) return null
   const save = async (field: Fields): Promise<void> => {
     const text = field('value')
-    const { seen = field('seen') } = drafts.get(draft) ?? {}
+    const { current: seen = field('seen') } = told
     const isSaved =
       seen === null
         ? (await write(kind.add(key, [name, text].slice(-kind.inputs.length)))) !== 0
         : (await write(change(key, { name, value: seen }, text))) !== -1
     if (isSaved) return
     const now = await write([get, key, name])
-    drafts.set(draft, { fields: { value: text }, ...drafts.get(draft), seen: now })
+    told.current = now
     if (now === null) throw new Error('Someone has removed it in the meantime. Save again to add it with your text.')
     const quoted = shortened(now, QUOTED_CHARS_MAX)
     throw new Error(`Someone has changed it to “${quoted}” in the meantime. Save again to replace that.`)
   }
   return (
-    <FormButton
-      label="Edit"
-      submit="Save"
-      class={SMALL}
-      action={save}
-      isOpenAtFirst={isOpen}
-      onInput={(fields) => drafts.set(draft, { ...drafts.get(draft), fields })}
-      onClose={() => drafts.delete(draft)}
-    >
-      <EditFields label={kind.columns[1] ?? ''} draft={draft} stored={textOf(value)} />
+    <FormButton label="Edit" submit="Save" class={SMALL} action={save} onClose={() => (told.current = undefined)}>
+      <EditFields label={kind.columns[1] ?? ''} stored={textOf(value)} />
     </FormButton>
   )
 }
 
 /** Keeps what was stored when the window was opened. */
-function EditFields({ draft, label, stored }: Readonly<Record<'draft' | 'label' | 'stored', string>>) {
-  const [typed] = useState<Readonly<Record<string, string>>>({ seen: stored, ...useDrafts().get(draft)?.fields })
-  const { seen = '', value = seen } = typed
+function EditFields({ label, stored }: Readonly<Record<'label' | 'stored', string>>) {
+  const [seen] = useState(stored)
   return (
     <>
       <span aria-hidden="true">{label}</span>
-      <Editor label={label} name="value" text={value} />
+      <Editor label={label} name="value" text={seen} />
       <input type="hidden" name="seen" value={seen} />
     </>
   )

@@ -79,7 +79,7 @@ export function Members({ kind, mayWrite, name, onWritten, place }: MembersProps
     onWritten()
     return outcome
   }
-  const target = { kind, key, write, id: `${place.page}${place.db} ${name}` }
+  const target = { kind, key, write }
   const { members = [], next = null } = page ?? {}
   const ttlMsOf = useFieldTtls(place, key, kind === KINDS.hash ? members : [])
   return (

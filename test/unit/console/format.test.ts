@@ -9,6 +9,7 @@ test.each([
     '“Expires in” must be between 1ms and 1d',
   ],
   ['"key_name" must have at most 128 characters', '“Name” must have at most 128 characters'],
+  ['"key_prefixes" must have at most 32 elements', '“Only keys that start with” must have at most 32 elements'],
   ['Bad Request: key_name is missing from request', '“Name” cannot be empty'],
   ['Invalid request body: "max_upload_bytes" must not be negative', '“Max upload” must not be negative'],
   [
