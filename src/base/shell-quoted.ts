@@ -23,7 +23,7 @@ export function wordsOf(line: string): string[] | undefined {
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b: '\b', a: '\u0007' }
 /** Not `\s`, which also matches 0xa0. That byte is part of characters such as à. A quote can begin within a word, but must end it. */
 const REDIS_WORD =
-  /[ \t-\r]*(?![ \t-\r])([^ \t\n\r"']*)(?:(?:"((?:[^"\\]|\\[^])*)"|'((?:[^'\\]|\\'|\\(?!'))*)')(?=[ \t-\r]|$)|(?=[ \t\n\r]|$))/y
+  /[ \t-\r]*(?![ \t-\r])([^ \t\n\r"']*)(?:"((?:[^"\\]|\\[^])*)"|'((?:[^'\\]|\\'|\\(?!'))*)')?(?=[ \t\n\r]|$)/y
 const ESCAPE = /\\(?:x([\da-fA-F]{2})|([^]))/g
 
 /** For a line that `redisWordsOf` refuses. */

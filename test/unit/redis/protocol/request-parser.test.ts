@@ -62,6 +62,8 @@ describe('commands', () => {
       '*1\r\n$-1\r\n': 'invalid bulk length',
       '"a b': 'unbalanced quotes in request',
       '"a"b': 'unbalanced quotes in request',
+      '"a"\fb': 'unbalanced quotes in request',
+      '{"a":1}': 'unbalanced quotes in request',
       "it's": 'unbalanced quotes in request',
     }
     for (const [input, message] of Object.entries(errors)) {
