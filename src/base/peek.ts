@@ -12,7 +12,15 @@ export async function peek<Item>(
     if (done === true) break
     first.push(value)
   } while (!isEnough(first))
-  return { first, all: continued([...first], rest) }
+  const all = continued([...first], rest)
+  const close = all.return.bind(all)
+  // A generator that has not started skips its `finally`.
+  all.return = async (value) => {
+    const result = await close(value)
+    await rest.return?.()
+    return result
+  }
+  return { first, all }
 }
 
 async function* continued<Item>(first: Item[], rest: AsyncIterator<Item>): AsyncGenerator<Item> {
