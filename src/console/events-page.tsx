@@ -19,6 +19,7 @@ const SHOWN_MAX = 200
 /** Events that arrive faster are shown together. */
 const SHOW_INTERVAL_MS = 200
 const ALL_TOPICS = '>'
+const OFFLINE = 'No events arrive at the moment. The page keeps trying to subscribe.'
 
 export function EventsPage({ identity }: { readonly identity: Identity }) {
   const view = useView()
@@ -100,19 +101,25 @@ function useEvents(topic: string | null, withStored: boolean, isPaused: boolean)
     seen.current = NONE
     setShown(NONE)
     const closing = new AbortController()
+    const show = (error: unknown): void => {
+      if (closing.signal.aborted) return
+      seen.current = { ...seen.current, error }
+      setShown((before) => ({ ...before, error }))
+    }
     const follow = async (): Promise<void> => {
-      const options = { signal: closing.signal, ...(withStored ? { since: 0 } : {}) }
+      const options = {
+        signal: closing.signal,
+        since: withStored ? 0 : undefined,
+        waitForReady: true,
+        onConnection: (isOnline: boolean) => show(isOnline ? undefined : new Error(OFFLINE)),
+      }
       for await (const event of await insi.events.subscribe(topic, options)) {
         const { count, events } = seen.current
         seen.current = { events: [event, ...events.slice(0, SHOWN_MAX - 1)], count: count + 1 }
       }
       throw new Error('The subscription was closed. To see new events, reload the page.')
     }
-    follow().catch((error: unknown) => {
-      if (closing.signal.aborted) return
-      seen.current = { ...seen.current, error }
-      setShown((before) => ({ ...before, error }))
-    })
+    follow().catch(show)
     return () => closing.abort()
   }, [topic, withStored])
   return shown

@@ -155,6 +155,8 @@ function FormWindow({ form, hasDraft, ...props }: OpenWindow & { readonly onClos
     setAsking(hasUnsent())
     return !hasUnsent()
   }
+  // A success closes the window, so more text would be lost. Disabled fields would lose the focus.
+  const refuseIfBusy = (event: Event): void => void (state.isBusy && event.preventDefault())
   return (
     <Dialog title={title} mayClose={mayClose} onClose={onClose}>
       {isAsking ? (
@@ -163,7 +165,13 @@ function FormWindow({ form, hasDraft, ...props }: OpenWindow & { readonly onClos
           <Button label="Keep editing" class="small secondary" onClick={() => setAsking(false)} />
         </p>
       ) : null}
-      <div ref={area} onInput={({ target }) => (state.hasTyped ||= (target as Element).matches(TEXT_FIELDS))}>
+      <div
+        ref={area}
+        onInput={({ target }) => (state.hasTyped ||= (target as Element).matches(TEXT_FIELDS))}
+        onBeforeInputCapture={refuseIfBusy}
+        onPasteCapture={refuseIfBusy}
+        onDropCapture={refuseIfBusy}
+      >
         <ActionForm
           {...form}
           label={submit}

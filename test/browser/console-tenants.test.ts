@@ -267,6 +267,17 @@ describe('a restore', () => {
         field.dispatchEvent(new Event('input', { bubbles: true }))`)
     await enter(await generateIdentity())
     await shows(page, 'This key cannot decrypt the backup')
+    // The file does not arrive, and the seconds pass at once.
+    await page.run(`
+      window.originalTimeout = setTimeout
+      window.setTimeout = (call, ms) => originalTimeout(call, ms === 3000 ? 0 : ms)
+      File.prototype.stream = () => ((window.isDecrypting = true), new ReadableStream())`)
+    await enter(`${secret} `)
+    await eventually('it is decrypting', async () => (await page.run('return window.isDecrypting')) ?? undefined)
+    await page.run('await new Promise((resolve) => originalTimeout(resolve))')
+    await shows(page, 'Loading the tenants in the backup')
+    expect(await page.run('return document.body.innerText')).not.toContain('has not responded')
+    await page.run('window.setTimeout = originalTimeout; delete File.prototype.stream')
     await enter(secret)
     await select(page, 'source', 'lost')
     await shows(page, 'Name of the new tenant')

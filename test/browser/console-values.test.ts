@@ -196,6 +196,35 @@ test('text that is typed during a slow save stays in the editor', async () => {
   await becomes('all of it is saved', async () => (await insi.values.get('slow')) === 'one two v')
 })
 
+test('a busy window takes no more text, because it closes when it is done', async () => {
+  await insi.redis(['HSET', 'busy', 'field', 'v'])
+  const page = await opened('page=values&key=busy')
+  await edit(page, 'one ')
+  await page.run(`
+    const [original, held] = [fetch, new Promise((resolve) => (window.release = resolve))]
+    window.fetch = (...args) => held.then(() => original(...args))`)
+  await press(page, 'Save')
+  await page.type('two ')
+  expect(await page.run("return document.querySelector('dialog .cm-content').textContent")).toBe('one v')
+  await page.run('release()')
+  await becomes('the window is closed', () => page.run("return document.querySelector('dialog') === null"))
+})
+
+test('events appear although the first subscription has failed', async () => {
+  await insi.events.publish('late', 'it has arrived')
+  const page = await opened('page=usage')
+  await page.run(`
+    window.original = fetch
+    window.fetch = (url, options) =>
+      String(url).includes('subscribe') ? Promise.reject(new TypeError('Failed to fetch')) : original(url, options)
+    location.hash = '#page=events&topic=late'`)
+  const hasProblem = "document.querySelector('[aria-label=Events] [role=alert]') !== null"
+  await becomes('the page says so', () => page.run(`return ${hasProblem}`))
+  await page.run('window.fetch = original')
+  await shows(page, 'it has arrived')
+  expect(await page.run(`return ${hasProblem}`)).toBe(false)
+})
+
 test('typed text is there after signing in again, also if its member is gone', async () => {
   await insi.redis(['HSET', 'card', 'gone', 'old', 'other', 'v'])
   const page = await opened('page=values&key=card')

@@ -85,6 +85,7 @@ function BackupFields({ shown, wanted }: FieldsProps) {
   const [file, setFile] = useState<File>()
   const [secret, setSecret] = useState('')
   const { value: hasSecret = false } = useLoaded(async () => file !== undefined && isEncrypted(file), [file])
+  // Decrypting and sending a large file takes long, which does not mean that the cluster is slow.
   const loaded = useLoaded(
     async (signal): Promise<OpenBackup | null> => {
       if (file === undefined) return null
@@ -124,7 +125,7 @@ function BackupFields({ shown, wanted }: FieldsProps) {
           All other tenants stay as they are. To restore everything, see <code>insid restore --help</code>.
         </p>
       ) : (
-        <Shown of={{ ...loaded, error }} what="the tenants in the backup">
+        <Shown of={{ ...loaded, error, isSlow: false }} what="the tenants in the backup">
           {(backup) => backup && <Choice backup={backup} wanted={wanted} />}
         </Shown>
       )}
