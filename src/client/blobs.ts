@@ -85,9 +85,11 @@ export class Blobs extends Resource {
     requireKey(key)
     const found = await orMissing(this.http.open(BLOBS.get, { key }, options))
     if (found === undefined) return undefined
-    // The size of a compressed file says nothing about its content, but the compression has its own end.
-    const isCompressed = found.headers['content-encoding'] !== undefined
-    return new StoredFile(isCompressed ? found : whole(found, sizeIn(found.headers)), found.headers)
+    const { headers } = found
+    // A file that is stored compressed can have less content than its size. If a proxy has compressed it, the length is another one.
+    const isStoredCompressed =
+      headers['content-encoding'] !== undefined && Number(headers['content-length']) === sizeIn(headers)
+    return new StoredFile(isStoredCompressed ? found : whole(found, sizeIn(headers)), headers)
   }
 
   /**

@@ -14,6 +14,7 @@ import type { FileBody } from '../../../src/client/transport/transport.ts'
 import { eventually } from '../../support/eventually.ts'
 import { CONTENTS, outcomeOf } from '../../support/examples/file-contents.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
+import { ScriptedServer } from '../../unit/client/scripted-server.ts'
 
 let node: HttpNode
 let key: string
@@ -272,4 +273,17 @@ test('a link stays the same for 15 minutes, unless its lifetime is given', async
   nowMs += 1
   expect(await client.blobs.url('a')).not.toBe(link)
   client.close()
+})
+
+test('a cut file is noticed if a proxy has compressed it', async () => {
+  const proxy = await ScriptedServer.start()
+  const client = connect(`http://${proxy.address}`, 'key')
+  proxy.script = () => (response) =>
+    void response.writeHead(200, { 'Content-Encoding': 'gzip', 'X-Blob-Size': '1000' }).end(gzipSync('the start'))
+  try {
+    await expect((await client.blobs.get('cut'))?.text()).rejects.toThrow('ended before it was complete')
+  } finally {
+    client.close()
+    await proxy.stop()
+  }
 })
