@@ -51,8 +51,7 @@ export function createTenants(
   function requireCurrent(keyUuid: string): void {
     const key = reader.key(keyUuid)
     if (key === undefined || reader.tenant(key.tenantId)?.keyUuid === keyUuid) return
-    const advice =
-      'To delete the tenant, use its name. To end its old keys, run: insic --root tenant rotate TENANT --now'
+    const advice = 'To delete the tenant, use its name. To end only this key, use `insic key delete`.'
     throw insiError('INVALID_TARGET_KEY', `This API key has been replaced, so nothing was deleted. ${advice}`)
   }
 
