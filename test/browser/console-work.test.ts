@@ -544,9 +544,13 @@ test('the toolbars do not wrap next to an open key on a small laptop', async () 
   await page.resize(1_100, 700)
   await shows(page, 'a narrow window')
   await shows(page, '(has keys)')
+  await becomes(
+    'the keys are listed',
+    async () => (await page.run("return document.querySelector('.chosen input') !== null")) === true,
+  )
   const wrapped = await page.run(`
     return [...document.querySelectorAll('.has-columns > .bar')]
-      .filter((bar) => bar.offsetHeight > 1.5 * bar.firstElementChild.offsetHeight && bar.children.length > 1)
+      .filter((bar) => bar.children.length > 1 && bar.offsetHeight > 1.5 * bar.firstElementChild.offsetHeight)
       .map((bar) => bar.className)`)
   expect(wrapped).toEqual([])
 })
