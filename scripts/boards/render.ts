@@ -119,9 +119,9 @@ function panelOf(panel: Panel, id: number, gridPos: object): object {
     fieldConfig: { defaults: defaultsOf(panel), overrides: overridesOf(panel) },
     options: OPTIONS[panel.type](panel),
     ...(panel.type === 'table' ? { transformations: transformationsOf(panel) } : {}),
+    // They use the data source of their panel.
     targets: panel.queries.map(({ expression, legend }, at) => ({
       refId: REFERENCES[at] ?? '',
-      datasource: DATASOURCE,
       expr: expression,
       legendFormat: legend,
       ...(usesTenantMetrics(expression) ? { interval: TENANT_STEP } : {}),
