@@ -59,7 +59,7 @@ function checkUser(): void {
   if (session.user) checkSession()
 }
 
-/** Only this ends a session. Another request may have been refused for a reason of its own. */
+/** Only this check ends a session, because other requests can be refused for unrelated reasons. */
 export const checkSession = oneAtATime(async () => {
   const countBefore = changeCount
   const isOutdated = (): boolean => countBefore !== changeCount || session.isLeaving === true
