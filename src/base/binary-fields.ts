@@ -74,7 +74,10 @@ export function choice<const Name extends string>(names: readonly Name[]): Field
 }
 
 /** A field that was added to the end of a struct in a later release. See above. */
-export function added<Value>(field: Field<Value>, absent: Value & (number | string | boolean | null)): Field<Value> {
+export function added<Value>(
+  field: Field<Value>,
+  absent: Value & (number | string | boolean | null | undefined),
+): Field<Value> {
   return { ...field, absent: { value: absent }, isOpenEnded: true }
 }
 

@@ -1,5 +1,5 @@
 // Decides which API keys of a restored tenant were deleted or replaced after the recovery target. Has no side effects.
-import { KEYS_PER_TENANT_MAX } from '../contract/limits.ts'
+import { KEYS_BEFORE_QUOTA_MAX } from '../contract/key-quota.ts'
 
 export interface KnownKey {
   readonly keyUuid: string
@@ -36,7 +36,7 @@ export function keyChanges(restored: Keys, later: Keys, forkMs: number, nowMs: n
   const revoked = restored.others.filter(
     (key) => (isToTime || isShared(key)) && expiryOf(key) < (key.expiresAtMs || Infinity),
   )
-  const hasRoom = restored.others.length < KEYS_PER_TENANT_MAX
+  const hasRoom = restored.others.length < KEYS_BEFORE_QUOTA_MAX
   const isValid = (key: KnownKey): boolean => hasRoom && expiryOf(key) > nowMs
   const deleted = revoked.filter((key) => !isValid(key)).map(({ keyUuid }) => keyUuid)
   const expiring = revoked.filter(isValid).map((key) => ({ keyUuid: key.keyUuid, overlapMs: expiryOf(key) - nowMs }))

@@ -49,13 +49,14 @@ import { pieceStoreKeysOf, readPieces } from './string-pieces.ts'
 import type { AuditRecord } from './tables/audit-table.ts'
 import { NO_KEYS, combined } from './tables/key-counts.ts'
 import type { Tally } from './tables/key-counts.ts'
+import type { KeyCounts, KeyCursor } from './tables/key-index.ts'
 import { HalfApplied } from './tables/lock-table.ts'
 import type { LockTable } from './tables/lock-table.ts'
 import { refusalOfNewKey, rememberedPayload } from './tables/result-table.ts'
 import type { RememberedResult } from './tables/result-table.ts'
 import { quotaCountAt } from './tables/small-tenant-tables.ts'
 import type { SubscribersRow } from './tables/small-tenant-tables.ts'
-import type { KeyRecord, TenantRecord } from './tables/tenant-table.ts'
+import type { KeyKind, KeyRecord, TenantRecord } from './tables/tenant-table.ts'
 
 export type { TenantRecord, KeyKind, KeyRecord } from './tables/tenant-table.ts'
 export type { EventWindow, StoredEvent } from './apply/events.ts'
@@ -503,6 +504,29 @@ export class StateReader {
     return this.#current().tables.tenants.committedKey(keyUuid)
   }
 
+  /**
+   * The keys of an active tenant other than its own, from oldest to newest. Expired keys are among them until they are deleted. The
+   * iterator is only valid until the next `await`.
+   */
+  keysOf(tenantId: TenantId, after?: KeyCursor): IteratorObject<KeyRecord> {
+    return this.#current().tables.tenants.committedKeys({ tenantId, after })
+  }
+
+  /** Those of them that have a grant and this name. */
+  keysNamed(tenantId: TenantId, name: string, after?: KeyCursor): IteratorObject<KeyRecord> {
+    return this.#current().tables.tenants.committedKeys({ tenantId, kind: 'key', name, after })
+  }
+
+  /** Those of one kind, sorted by name. */
+  keysOfKind(tenantId: TenantId, kind: KeyKind): IteratorObject<KeyRecord> {
+    return this.#current().tables.tenants.committedKeys({ tenantId, kind })
+  }
+
+  /** The number of keysOf(). The quota only counts the current ones. */
+  keyCounts(tenantId: TenantId): KeyCounts {
+    return this.#current().tables.tenants.committedKeyCounts(tenantId)
+  }
+
   /** Whether the tenant's keys must not be accepted, although they exist. */
   isRevoked(tenantId: TenantId): boolean {
     return this.#current().tables.tenants.isRevoked(tenantId)
@@ -534,8 +558,8 @@ export class StateReader {
   }
 
   /** Keys that have expired at `nowMs` but have not been deleted yet. */
-  expiredKeys(nowMs: number): KeyRecord[] {
-    return this.#current().tables.tenants.expiredKeys(nowMs)
+  expiredKeys(nowMs: number, countMax = Infinity): KeyRecord[] {
+    return this.#current().tables.tenants.expiredKeys(nowMs, countMax)
   }
 
   /** The encrypted secret from which tokens are derived (see services/access/token-secret.ts). Undefined until there is a key. */

@@ -264,6 +264,7 @@ insi-client:
       - WATCH_TOO_OLD
       - WRONG_TYPE
       - IDENTITY_CHANGED
+      - KEY_NAME_TAKEN
     argument 2: string
     argument 3: as ErrorFacts
     argument 4: unknown
@@ -406,6 +407,7 @@ insi-client:
     - WATCH_TOO_OLD
     - WRONG_TYPE
     - IDENTITY_CHANGED
+    - KEY_NAME_TAKEN
   ApiKey:
     string: string
     function:

@@ -105,7 +105,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
       !differs(apiKey, entry.apiKey) &&
       !differs(wanted.flushProtection, entry.flushProtection) &&
       !differs(declarationOf(wanted).cacheBits, declarationOf(entry).cacheBits) &&
-      !names.some((one) => differs(limits[one], entry.limits[one]))
+      !names.some((one) => differs(limits[one], (entry.limits as WantedTenant['limits'])[one]))
     if (isSame) return
     throw insiError('PERMISSION_DENIED', `The configuration of the nodes declares ${name} differently. Change it there`)
   }

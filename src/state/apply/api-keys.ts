@@ -2,18 +2,43 @@
 // share the tenant's data, limits and usage.
 import { assert } from '../../base/assert.ts'
 import { expiryOf, isExpired } from '../../base/expiry.ts'
-import { KEYS_PER_TENANT_MAX, KEY_USE_RESOLUTION_MS } from '../../contract/limits.ts'
-import { accepted, rejected } from '../commands/commands.ts'
-import type { CommandOf, CommandResult, TenantId } from '../commands/commands.ts'
-import { revocationOf } from '../tables/tenant-table.ts'
+import {
+  KEYS_BEFORE_QUOTA_MAX,
+  KEYS_PER_TENANT_DEFAULT,
+  KEYS_PER_TENANT_MAX,
+  SPARE_KEYS,
+} from '../../contract/key-quota.ts'
+import { KEY_USE_RESOLUTION_MS } from '../../contract/limits.ts'
+import { ROOT_TENANT_ID, accepted, rejected } from '../commands/commands.ts'
+import type { CommandOf, CommandResult, TenantId, TenantLimits } from '../commands/commands.ts'
+import { hasFeature } from '../formats.ts'
+import type { KeyCounts } from '../tables/key-index.ts'
+import { isReplaced, revocationOf } from '../tables/tenant-table.ts'
 import type { KeyRecord, TenantRecord } from '../tables/tenant-table.ts'
 import type { EntryContext } from './entry-context.ts'
 
 export const ALIASES_PER_TENANT_MAX = 16
 
+/** How many current keys a tenant may have in addition to its own. */
+export const keyQuotaOf = ({ apiKeys = KEYS_PER_TENANT_DEFAULT }: Pick<TenantLimits, 'apiKeys'>): number =>
+  Math.min(apiKeys ?? Infinity, KEYS_PER_TENANT_MAX)
+
+/** How many more keys can be replaced with an overlap. The quota does not count those, so this limits their memory. */
+export const overlapsLeft = ({ current, replaced }: KeyCounts): number => SPARE_KEYS + 2 * current - replaced
+
+/** What a command adds to a tenant: a new key, a second successor of a key, or a replaced key that stays for its overlap. */
+type Addition = 'key' | 'successor' | 'overlap'
+
+export function isKeyLimitReached(tx: EntryContext, tenant: TenantRecord, addition: Addition): boolean {
+  const counts = tx.tables.tenants.keyCounts(tenant)
+  if (!hasFeature(tx, 'commandsOf09')) return counts.current + counts.replaced >= KEYS_BEFORE_QUOTA_MAX
+  if (addition === 'overlap') return overlapsLeft(counts) <= 0
+  return counts.current >= keyQuotaOf(tenant.limits) + (addition === 'successor' ? SPARE_KEYS : 0)
+}
+
 /** Idempotent. */
 export function applyKeyCreate(tx: EntryContext, command: CommandOf<'key.create'>): CommandResult {
-  const { tenantId, grant, keyUuid, name, tokenDigest, ttlMs } = command
+  const { tenantId, check, grant, keyUuid, name, tokenDigest, ttlMs } = command
   const { tenants } = tx.tables
   const tenant = tenants.activeTenant(tenantId)
   if (tenant === undefined) return rejected('ENTITY_NOT_FOUND')
@@ -21,9 +46,14 @@ export function applyKeyCreate(tx: EntryContext, command: CommandOf<'key.create'
     return tenant.otherKeyUuids.includes(keyUuid) ? accepted(tx.index) : rejected('KEY_EXISTS')
   }
   const kind = grant === null ? 'alias' : 'key'
-  const aliasCount = tenant.otherKeyUuids.filter((other) => tenants.key(other)?.kind === 'alias').length
-  if (kind === 'alias' && aliasCount >= ALIASES_PER_TENANT_MAX) return rejected('ALIAS_LIMIT_REACHED')
-  if (tenant.otherKeyUuids.length >= KEYS_PER_TENANT_MAX) return rejected('KEY_LIMIT_REACHED')
+  const isLive = (key: KeyRecord): boolean => !isExpired(key.expiresAtMs, tx.timeMs)
+  if (check === 'quota-and-name' && tenants.keysNamed(tenantId, name).some(isLive)) return rejected('KEY_NAME_TAKEN')
+  if (kind === 'alias' && tenants.otherKeys(tenant, 'alias').toArray().length >= ALIASES_PER_TENANT_MAX)
+    return rejected('ALIAS_LIMIT_REACHED')
+  // Operator keys, revocations and notes are keys of root, and its quota must not be in their way.
+  const isRecordOfRoot = check === undefined && tenantId === ROOT_TENANT_ID && hasFeature(tx, 'commandsOf09')
+  if (check !== 'none' && !isRecordOfRoot && isKeyLimitReached(tx, tenant, 'key'))
+    return rejected('KEY_LIMIT_REACHED', check && { limit: keyQuotaOf(tenant.limits) })
   const times = { createdAtMs: tx.timeMs, lastUsedAtMs: 0, expiresAtMs: expiryOf(ttlMs, tx.timeMs), ttlMs }
   tenants.putKey(tx, { keyUuid, tenantId, kind, name, grant, ...times, tokenDigest: Buffer.from(tokenDigest) })
   tenants.putTenant(tx, withOthers(tenant, [...tenant.otherKeyUuids, keyUuid]))
@@ -38,7 +68,7 @@ export function applyKeyCreate(tx: EntryContext, command: CommandOf<'key.create'
 
 /** Idempotent. */
 export function applyKeyRotate(tx: EntryContext, command: CommandOf<'key.rotate'>): CommandResult {
-  const { tenantId, keyUuid, newKeyUuid, overlapMs, tokenDigest } = command
+  const { tenantId, check, keyUuid, newKeyUuid, overlapMs, tokenDigest } = command
   const { tenants } = tx.tables
   const tenant = tenants.activeTenant(tenantId)
   if (tenant === undefined) return rejected('ENTITY_NOT_FOUND')
@@ -46,15 +76,21 @@ export function applyKeyRotate(tx: EntryContext, command: CommandOf<'key.rotate'
   if (known !== undefined) return known.tenantId === tenantId ? accepted(tx.index) : rejected('KEY_EXISTS')
   const old = liveKey(tx, tenantId, keyUuid)
   if (old === undefined) return rejected('API_KEY_NOT_FOUND')
-  if (overlapMs > 0 && tenant.otherKeyUuids.length >= KEYS_PER_TENANT_MAX) return rejected('KEY_LIMIT_REACHED')
+  const ending = { ...old, expiresAtMs: Math.min(tx.timeMs + overlapMs, old.expiresAtMs || Infinity) }
+  const addsCurrent = hasFeature(tx, 'commandsOf09') && (isReplaced(old) || !isReplaced(ending))
+  if (
+    check !== 'none' &&
+    (addsCurrent || overlapMs > 0) &&
+    isKeyLimitReached(tx, tenant, addsCurrent ? 'successor' : 'overlap')
+  )
+    return rejected('KEY_LIMIT_REACHED')
   const times = { createdAtMs: tx.timeMs, lastUsedAtMs: 0, expiresAtMs: expiryOf(old.ttlMs, tx.timeMs) }
   tenants.putKey(tx, { ...old, ...times, keyUuid: newKeyUuid, tokenDigest: Buffer.from(tokenDigest) })
   const isOwn = tenant.keyUuid === keyUuid
   const others = tenant.otherKeyUuids.filter((other) => other !== keyUuid)
   if (!isOwn) others.push(newKeyUuid)
   if (overlapMs > 0) {
-    const endsAtMs = tx.timeMs + overlapMs
-    tenants.putKey(tx, { ...old, expiresAtMs: old.expiresAtMs === 0 ? endsAtMs : Math.min(endsAtMs, old.expiresAtMs) })
+    tenants.putKey(tx, ending)
     others.push(keyUuid)
   } else removeKey(tx, old)
   tenants.putTenant(tx, withOthers({ ...tenant, keyUuid: isOwn ? newKeyUuid : tenant.keyUuid }, others))
@@ -76,6 +112,12 @@ export function applyKeyDelete(tx: EntryContext, { tenantId, keyUuid }: CommandO
     ),
   )
   return accepted(tx.index)
+}
+
+export function applyKeysDelete(tx: EntryContext, { keyUuids, ...command }: CommandOf<'keys.delete'>): CommandResult {
+  if (tx.tables.tenants.activeTenant(command.tenantId) === undefined) return rejected('ENTITY_NOT_FOUND')
+  const removed = keyUuids.filter((keyUuid) => applyKeyDelete(tx, { ...command, type: 'key.delete', keyUuid }).ok)
+  return accepted(tx.index, { removedCount: removed.length })
 }
 
 /** Ignores keys that no longer exist. */

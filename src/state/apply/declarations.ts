@@ -1,12 +1,11 @@
 // The command that declares a tenant: creates it if it is missing, and otherwise changes what differs. The names of its API keys say that
 // a tenant is declared, and which key was chosen. So the records have the same format as all others.
 import { must } from '../../base/assert.ts'
-import { KEYS_PER_TENANT_MAX } from '../../contract/limits.ts'
 import { accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult, TenantId, TenantLimits } from '../commands/commands.ts'
 import { CHOSEN_KEY_NAME, DECLARED_KEY_NAME, GUESSABLE_KEY_NAME, isChosen } from '../tables/tenant-table.ts'
 import type { KeyRecord, TenantRecord } from '../tables/tenant-table.ts'
-import { applyKeyDelete } from './api-keys.ts'
+import { applyKeyDelete, isKeyLimitReached } from './api-keys.ts'
 import type { EntryContext } from './entry-context.ts'
 import { applyTenantCreate, tenantKeyOf } from './tenants.ts'
 
@@ -86,7 +85,7 @@ export function applyTenantDeclare(
   const kept = chosenDigest ? tenants.chosenKey(chosenDigest) : undefined
   const newKey = chosen.type === 'set' && kept === undefined ? chosen : undefined
   const overlapMs = chosen.type === 'none' ? 0 : (declaration.overlapMs ?? 0)
-  if (newKey && overlapMs && 'tenant' in plan && plan.tenant.otherKeyUuids.length >= KEYS_PER_TENANT_MAX)
+  if (newKey && overlapMs && 'tenant' in plan && isKeyLimitReached(tx, plan.tenant, 'overlap'))
     return rejected('KEY_LIMIT_REACHED')
   const newKeyUuids = [plan.type === 'create' ? command.keyUuid : [], newKey?.keyUuid ?? []]
   if (newKeyUuids.flat().some((keyUuid) => tenants.key(keyUuid) !== undefined)) return rejected('KEY_EXISTS')

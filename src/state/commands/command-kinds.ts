@@ -1,7 +1,7 @@
 // Describes the commands by their fields, in the order in which they are encoded. Not included: the operations, which are so frequent that
 // they have a faster codec (operation-codec.ts), and commands that contain others (command-codec.ts).
 import { assert } from '../../base/assert.ts'
-import { boolean, choice, nullable, struct, tagged } from '../../base/binary-fields.ts'
+import { added, boolean, choice, nullable, struct, tagged } from '../../base/binary-fields.ts'
 import type { Field, FieldsOf, ValueOf } from '../../base/binary-fields.ts'
 import { MalformedBytes } from '../../base/byte-codec.ts'
 import { blobContent, blobExpectation } from './blob-codec.ts'
@@ -120,6 +120,12 @@ const commit = { space, ...tenant, id: uint48 }
 
 const upload = { ...tenant, key: shortBytes, expected: blobExpectation, deadlineMs: uint48, ...blobContent }
 
+/** What can keep a key from being added. A command without it has the version of 0.8.0. See isKeyLimitReached(). */
+type KeyCheck = 'quota' | 'quota-and-name' | 'none' | undefined
+const keyCheck: { readonly check?: Field<KeyCheck> } = {
+  check: added(choice(['quota', 'quota-and-name', 'none']) as Field<KeyCheck>, undefined),
+}
+
 const declaration = {
   name: shortText,
   id: nullable(shortText),
@@ -182,7 +188,7 @@ export const COMMAND_KINDS = {
   /** The same for strings in pieces. */
   'string-pieces.allow': steady(66, {}),
 
-  /** Creates another key of a tenant. Rejected with ALIAS_LIMIT_REACHED or KEY_LIMIT_REACHED. */
+  /** Creates another key of a tenant. Rejected with KEY_NAME_TAKEN, ALIAS_LIMIT_REACHED or KEY_LIMIT_REACHED. */
   'key.create': growing(20, {
     ...tenant,
     keyUuid: shortText,
@@ -192,6 +198,7 @@ export const COMMAND_KINDS = {
     ttlMs: uint48,
     /** Null creates an alias, which may do everything that the tenant's own key may do. */
     grant: grantOrNull,
+    ...keyCheck,
   }),
   /** Deletes a key of a tenant, but not its own key. Rejected with API_KEY_NOT_FOUND. */
   'key.delete': steady(21, { ...tenant, keyUuid: shortText }),
@@ -205,7 +212,10 @@ export const COMMAND_KINDS = {
     newKeyUuid: shortText,
     tokenDigest: shortBytes,
     overlapMs: uint48,
+    ...keyCheck,
   }),
+  /** Like key.delete for each key, but skips those that it cannot delete. The result has `removedCount`. */
+  'keys.delete': steady(75, { ...tenant, keyUuids: countedList(listLength, shortText) }),
   /** Records that keys were used in the current period of KEY_USE_RESOLUTION_MS. */
   'keys.used': steady(29, { keyUuids: countedList(listLength, shortText) }),
   /**

@@ -334,6 +334,7 @@ export type RejectionCode =
   | 'API_KEY_NOT_FOUND'
   | 'ALIAS_LIMIT_REACHED'
   | 'KEY_LIMIT_REACHED'
+  | 'KEY_NAME_TAKEN'
   | 'IDEMPOTENCY_KEY_REUSED'
   | 'IDEMPOTENCY_KEY_EXPIRED'
   | 'IDEMPOTENCY_KEY_TOO_NEW'
@@ -366,7 +367,7 @@ export type CommandResult =
       readonly isFloored?: boolean
       /** entity.create, entity.declare, restore.begin: the ID of the tenant. */
       readonly entityId?: TenantId
-      /** entity.purge, kv.delete-range, expiry.sweep: number of removed records. subscription.shake: number of revoked slots. */
+      /** entity.purge, keys.delete, kv.delete-range, expiry.sweep: number of removed records. subscription.shake: number of revoked slots. */
       readonly removedCount?: number
       /** entity.purge: the tenant is gone. kv.delete-range: no more keys have the prefix. expiry.sweep: no more records have expired. */
       readonly done?: boolean

@@ -19,10 +19,13 @@ const MEMBERS = [
   'subscribers',
   'dataRequestsPerSecond',
   'eventRequestsPerSecond',
+  'apiKeys',
 ] as const
 
-/** Limits of a tenant. Null means unlimited. */
-export type TenantLimits = Readonly<Record<(typeof MEMBERS)[number], number | null>>
+/** Limits of a tenant. Null means unlimited. `apiKeys` is absent until it is set, so read it with keyQuotaOf(). */
+export type TenantLimits = Readonly<Record<Exclude<(typeof MEMBERS)[number], 'apiKeys'>, number | null>> & {
+  readonly apiKeys?: number | null
+}
 
 const ALL_PRESENT = 2 ** MEMBERS.length - 1
 
@@ -54,12 +57,12 @@ export const partialLimits: Field<Partial<TenantLimits>> = {
   },
 }
 
-/** All limits must be present. */
+/** All limits but `apiKeys` must be present. */
 export const allLimits: Field<TenantLimits> = {
   write: partialLimits.write,
   read: (reader) => {
     const limits = partialLimits.read(reader)
-    if (Object.keys(limits).length < MEMBERS.length) throw new MalformedBytes('a limit is missing')
+    if (MEMBERS.some((one) => one !== 'apiKeys' && !(one in limits))) throw new MalformedBytes('a limit is missing')
     return limits as TenantLimits
   },
 }

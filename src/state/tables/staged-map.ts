@@ -63,59 +63,101 @@ export interface Order<Value> {
   readonly compare: (one: Value, other: Value) => number
 }
 
-/**
- * The committed values of a StagedMap in a fixed order. They are sorted when they are first needed, and then updated with each change,
- * because sorting tens of thousands of them again would block all requests for a noticeable time.
- */
+export function compareTexts(one: string, other: string): number {
+  return one === other ? 0 : one < other ? -1 : 1
+}
+
+/** A change moves at most this many values. */
+const CHUNK_LENGTH_MAX = 256
+
+/** The committed values of a StagedMap in a fixed order. It must be created while the map is empty. */
 export class SortedView<Key, Value> {
   readonly #map: StagedMap<Key, Value>
   readonly #order: Order<Value>
-  /** Null until the values are needed. */
-  #values: Value[] | null = null
+  /** None is empty. */
+  readonly #chunks: Value[][] = []
 
   constructor(map: StagedMap<Key, Value>, order: Order<Value>) {
     this.#map = map
     this.#order = order
   }
 
-  /** Changes with the next commit, so it must be copied to keep it. */
-  get values(): readonly Value[] {
-    this.#values ??= [...this.#map.committedValues()].filter(this.#order.includes).sort(this.#order.compare)
-    return this.#values
+  /** The values from the first one for which `isBefore` is false. Only valid until the next commit. */
+  *from(isBefore: (value: Value) => boolean = () => false): Generator<Value> {
+    for (let [number, at] = this.#find(isBefore); number < this.#chunks.length; number += 1, at = 0) {
+      const chunk = this.#chunk(number)
+      for (; at < chunk.length; at += 1) yield chunk[at] as Value
+    }
+  }
+
+  slice(offset: number, limit: number): Value[] {
+    const values: Value[] = []
+    let skipped = offset
+    for (const chunk of this.#chunks) {
+      if (values.length >= limit) break
+      if (skipped < chunk.length) values.push(...chunk.slice(skipped, skipped + limit - values.length))
+      skipped = Math.max(0, skipped - chunk.length)
+    }
+    return values
   }
 
   /** Call this just before the map's changes are committed. */
   update(): void {
-    if (this.#values === null) return
-    const values = this.#values
     const listed = (value: Value | undefined): Value | undefined =>
       value !== undefined && this.#order.includes(value) ? value : undefined
     const moved: Value[] = []
     for (const [key, staged] of this.#map.staged()) {
       const old = listed(this.#map.getCommitted(key))
       const value = listed(staged)
-      if (old !== undefined && value !== undefined && this.#order.compare(old, value) === 0) {
-        values[this.#positionOf(values, old)] = value
-        continue
+      if (old !== undefined) {
+        const [number, at] = this.#placeOf(old)
+        const chunk = this.#chunk(number)
+        if (value !== undefined && this.#order.compare(old, value) === 0) {
+          chunk[at] = value
+          continue
+        }
+        if (chunk.length > 1) chunk.splice(at, 1)
+        else this.#chunks.splice(number, 1)
       }
-      if (old !== undefined) values.splice(this.#positionOf(values, old), 1)
       if (value !== undefined) moved.push(value)
     }
     // Two values can swap their positions, so all of them must have been removed.
-    for (const value of moved) values.splice(this.#positionOf(values, value), 0, value)
+    for (const value of moved) this.#insert(value)
   }
 
-  /** The position of `value`, or where it would be inserted. */
-  #positionOf(values: readonly Value[], value: Value): number {
-    let low = 0
-    let high = values.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#order.compare(must(values[middle], 'position in the list'), value) < 0) low = middle + 1
-      else high = middle
-    }
-    return low
+  #insert(value: Value): void {
+    const [number, at] = this.#placeOf(value)
+    const chunk = (this.#chunks[number] ??= [])
+    chunk.splice(at, 0, value)
+    if (chunk.length > CHUNK_LENGTH_MAX) this.#chunks.splice(number + 1, 0, chunk.splice(CHUNK_LENGTH_MAX / 2))
   }
+
+  #chunk(number: number): Value[] {
+    return must(this.#chunks[number], 'the chunk exists')
+  }
+
+  /** Where `value` is, or would be inserted. */
+  #placeOf(value: Value): [number: number, at: number] {
+    return this.#find((one) => this.#order.compare(one, value) < 0)
+  }
+
+  #find(isBefore: (value: Value) => boolean): [number: number, at: number] {
+    const number = countWhile(this.#chunks.length - 1, (at) => isBefore(this.#chunk(at).at(-1) as Value))
+    const chunk = this.#chunks[number] ?? []
+    return [number, countWhile(chunk.length, (at) => isBefore(chunk[at] as Value))]
+  }
+}
+
+/** A binary search for the first of `length` positions at which `holds` is false. */
+function countWhile(length: number, holds: (at: number) => boolean): number {
+  let low = 0
+  let high = length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (holds(middle)) low = middle + 1
+    else high = middle
+  }
+  return low
 }
 
 /** Finds the values of a StagedMap by a text that several of them can have. */

@@ -13,7 +13,11 @@ import { countedList, payloadOf, shortBytes, shortText, uint16, uint32, uint48 }
 import { allLimits, grantOrNull } from '../commands/tenant-codec.ts'
 import { DEFAULT_CACHE_BITS } from '../database-keys.ts'
 import type { EntryWrites } from '../pending-writes.ts'
-import { SortedView, StagedMap, TextIndex } from './staged-map.ts'
+import { KeyIndex } from './key-index.ts'
+import type { KeyCounts, KeySearch } from './key-index.ts'
+import { SortedView, StagedMap, TextIndex, compareTexts } from './staged-map.ts'
+
+export { isReplaced } from './key-index.ts'
 
 const tenantFields = struct({
   name: shortText,
@@ -109,6 +113,7 @@ const ROOT: TenantRecord = {
 export class TenantTable {
   readonly #tenants = new StagedMap<TenantId, TenantRecord>()
   readonly #keys = new StagedMap<string, KeyRecord>()
+  readonly #index = new KeyIndex(this.#keys)
   /** All tenants except root. */
   readonly #byKeyUuid = new SortedView(this.#tenants, {
     includes: (tenant) => tenant.tenantId !== ROOT_TENANT_ID,
@@ -143,8 +148,7 @@ export class TenantTable {
   loadKey(key: Buffer, value: Buffer): void {
     const keyUuid = key.subarray(1).toString('utf8')
     const record = keyPayload.decode(decodeRecord(key, value).payload)
-    // A copy, because a slice would keep the whole record in memory.
-    this.#keys.set(keyUuid, { keyUuid, ...record, tokenDigest: kept(record.tokenDigest) })
+    this.#setKey({ keyUuid, ...record })
     this.commit()
   }
 
@@ -173,6 +177,21 @@ export class TenantTable {
     return this.#keys.get(keyUuid)
   }
 
+  /** Without the tenant's own key. Change no key while you iterate. */
+  otherKeys({ keyUuid, tenantId }: TenantRecord, kind?: KeyKind): IteratorObject<KeyRecord> {
+    return this.#index.find(kind ? { tenantId, kind } : { tenantId }).filter((key) => key.keyUuid !== keyUuid)
+  }
+
+  /** Only keys with a grant. */
+  keysNamed(tenantId: TenantId, name: string): IteratorObject<KeyRecord> {
+    return this.#index.find({ tenantId, kind: 'key', name })
+  }
+
+  /** Without the tenant's own key. */
+  keyCounts({ keyUuid, tenantId }: TenantRecord): KeyCounts {
+    return withoutOwn(this.#index.counts(tenantId), this.#keys.get(keyUuid))
+  }
+
   /** The active tenants with this name. */
   tenantsNamed(name: string): TenantRecord[] {
     return this.#byName.find(name)
@@ -198,17 +217,26 @@ export class TenantTable {
   putKey(tx: EntryWrites, record: KeyRecord): void {
     const key = authKey(record.keyUuid)
     tx.writes.put(key, encodeRecord(key, tx.index, 0, keyPayload.encode(record)), tx.writes.get(key))
+    this.#setKey(record)
+  }
+
+  #setKey(record: KeyRecord): void {
+    this.#index.count(this.#keys.get(record.keyUuid), -1)
+    this.#index.count(record, 1)
+    // A copy, because a slice would keep the whole record in memory.
     this.#keys.set(record.keyUuid, { ...record, tokenDigest: kept(record.tokenDigest) })
   }
 
   deleteKey(tx: EntryWrites, keyUuid: string): void {
     const key = authKey(keyUuid)
     tx.writes.delete(key, must(tx.writes.get(key), 'the key is stored'))
+    this.#index.count(this.#keys.get(keyUuid), -1)
     this.#keys.delete(keyUuid)
   }
 
   commit(): void {
     this.#byKeyUuid.update()
+    this.#index.update()
     this.#byExpiry.update()
     this.#byName.update()
     this.#byScope.update()
@@ -230,9 +258,24 @@ export class TenantTable {
     return this.#tenants.getCommitted(key.tenantId)?.status === 'active' ? key : undefined
   }
 
+  /** As seen by readers, without the tenant's own key. None unless the tenant is active. */
+  *committedKeys(search: KeySearch): Generator<KeyRecord> {
+    const tenant = this.#tenants.getCommitted(search.tenantId)
+    if (tenant?.status === 'active')
+      yield* this.#index.findCommitted(search).filter((key) => key.keyUuid !== tenant.keyUuid)
+  }
+
+  /** The number of those. */
+  committedKeyCounts(tenantId: TenantId): KeyCounts {
+    const tenant = this.#tenants.getCommitted(tenantId)
+    if (tenant?.status !== 'active') return { current: 0, replaced: 0 }
+    return withoutOwn(this.#index.committedCounts(tenantId), this.#keys.getCommitted(tenant.keyUuid))
+  }
+
   /** As seen by readers. */
   isRevoked(tenantId: TenantId): boolean {
-    if (this.#tenants.getCommitted(ROOT_TENANT_ID)?.otherKeyUuids.length === 0) return false
+    const { current, replaced } = this.#index.committedCounts(ROOT_TENANT_ID)
+    if (current + replaced === 0) return false
     const tenant = this.#tenants.getCommitted(tenantId)
     return tenant !== undefined && this.#keys.getCommitted(revocationOf(tenant)) !== undefined
   }
@@ -255,22 +298,23 @@ export class TenantTable {
   }
 
   /** Committed keys that have expired at `nowMs`, except those of tenants that are being deleted. */
-  expiredKeys(nowMs: number): KeyRecord[] {
-    const keys = this.#byExpiry.values
-    const end = keys.findIndex(({ expiresAtMs }) => !isExpired(expiresAtMs, nowMs))
+  expiredKeys(nowMs: number, countMax: number): KeyRecord[] {
+    const keys: KeyRecord[] = []
+    for (const key of this.#byExpiry.from()) {
+      if (keys.length === countMax || !isExpired(key.expiresAtMs, nowMs)) break
+      if (this.committedKey(key.keyUuid) !== undefined) keys.push(key)
+    }
     return keys
-      .slice(0, end === -1 ? keys.length : end)
-      .filter(({ keyUuid }) => this.committedKey(keyUuid) !== undefined)
   }
 
   /** All tenants except root as seen by readers, sorted by key UUID. */
   list(offset: number, limit: number): TenantRecord[] {
-    return this.#byKeyUuid.values.slice(offset, offset + limit)
+    return this.#byKeyUuid.slice(offset, limit)
   }
 }
 
-function compareTexts(one: string, other: string): number {
-  return one === other ? 0 : one < other ? -1 : 1
+function withoutOwn({ current, replaced }: KeyCounts, own: KeyRecord | undefined): KeyCounts {
+  return { current: own === undefined ? current : current - 1, replaced }
 }
 
 function hexOf(digest: Uint8Array): string {

@@ -99,6 +99,7 @@ const EXAMPLES: { readonly [Type in DescribedCommand['type']]: readonly [command
     '000000010e0800000000000000020000000000000003',
   ],
   'event.sweep': [{ tenantId, retainMs: 2, countMax: 3 }, '0000000100000000000200000003'],
+  'keys.delete': [{ tenantId, keyUuids: ['a'] }, '0000000100000001000161'],
   'expiry.sweep': [{ tenantId, countMax: 2 }, '0000000100000002'],
   'key.create': [
     { tenantId, keyUuid, tokenDigest, name, ttlMs: 2, grant },

@@ -214,6 +214,7 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
     memberId: text,
     counts: fc.array(fc.tuple(tenantId, tenantId), { maxLength: 5 }),
   }),
+  fc.record({ type: type('keys.delete'), timeMs: uint48, tenantId, keyUuids: fc.array(fc.uuid(), { maxLength: 3 }) }),
   fc.record({
     type: type('event.sweep'),
     timeMs: uint48,
@@ -363,7 +364,9 @@ describe('the command codec', () => {
         const endsWithValue = ENDING_WITH_A_VALUE.has(directOf(one).type)
         if (!endsWithValue) {
           expect(cut).toBeUndefined()
-          expect(decodeCommand(Buffer.concat([encoded, Buffer.of(0)]))).toBeUndefined()
+          // One more byte is the `check` of these.
+          const rest = Buffer.alloc(['key.create', 'key.rotate'].includes(directOf(one).type) ? 2 : 1)
+          expect(decodeCommand(Buffer.concat([encoded, rest]))).toBeUndefined()
         }
       }),
     )
@@ -561,6 +564,7 @@ describe('the command codec', () => {
       ['settings.tokens', 12, 68],
       ['kv.decrement', 13, 69],
       ['event.sweep', 13, 70],
+      ['keys.delete', 13, 75],
     ])
   })
 

@@ -11,13 +11,14 @@ test('a change of one of many values needs far fewer comparisons than sorting al
   }
   const view = new SortedView(map, { includes: () => true, compare })
   for (let key = 0; key < 1_000; key += 1) map.set(key, (key * 7_919) % 1_000)
+  view.update()
   map.commit()
-  expect(view.values).toHaveLength(1_000)
+  expect([...view.from()]).toHaveLength(1_000)
   comparisonCount = 0
   map.set(10, 5_000)
   view.update()
   map.commit()
-  expect(view.values.at(-1)).toBe(5_000)
+  expect([...view.from()].at(-1)).toBe(5_000)
   expect(comparisonCount).toBeLessThan(100)
 })
 
@@ -41,7 +42,7 @@ test('the values are always complete and sorted', () => {
         }
         view.update()
         map.commit()
-        expect(view.values).toEqual([...map.committedValues()].filter(order.includes).sort(order.compare))
+        expect([...view.from()]).toEqual([...map.committedValues()].filter(order.includes).sort(order.compare))
       }
     }),
   )
@@ -59,10 +60,10 @@ test('two values can swap their positions', () => {
     map.commit()
   }
   commit({ one: 'a', two: 'b', three: 'c' })
-  expect(view.values).toEqual(['a', 'b', 'c'])
+  expect([...view.from()]).toEqual(['a', 'b', 'c'])
   commit({ one: 'c', two: 'a', three: 'b' })
-  expect(view.values).toEqual(['a', 'b', 'c'])
+  expect([...view.from()]).toEqual(['a', 'b', 'c'])
   map.delete('one')
   commit({})
-  expect(view.values).toEqual(['a', 'b'])
+  expect([...view.from()]).toEqual(['a', 'b'])
 })
