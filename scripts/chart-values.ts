@@ -80,6 +80,7 @@ const TENANT = {
       memory: SIZE,
       eventsPerDay: COUNT,
       subscribers: COUNT,
+      apiKeys: COUNT,
       dataRequestsPerSecond: COUNT,
       eventRequestsPerSecond: COUNT,
     }),

@@ -293,7 +293,7 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
     name: 'InsiQuotaReached',
     severity: 'critical',
     for: '3m',
-    expression: refused('disk|memory|events|subscribers', '2m'),
+    expression: refused('disk|memory|events|subscribers|keys', '2m'),
     summary:
       'Requests of {{ $labels.tenant }} are refused, because they would exceed its quota ({{ $labels.reason }}).',
     advice: CURES.InsiQuotaReached,

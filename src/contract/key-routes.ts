@@ -15,6 +15,10 @@ const GROUP = {
   needs: ['manage'],
 } as const
 
+/** How many API keys a page of the list has at most, and how many it looks at. */
+export const KEY_PAGE_MAX = 2_000
+export const KEY_PAGE_SEARCHED_MAX = 5_000
+
 const KEY_ID = string('insi_AY7qX3…')
 const NEW_KEY = object({ id: KEY_ID, key: string('insi_…') })
 const TARGET = requiredField('key', 'token', 'The API key, or its ID.')
@@ -102,15 +106,25 @@ export const TENANT_KEYS = {
         "A rate limit for this API key alone, in addition to the tenant's limits.",
       ),
       TTL,
+      optionalField('if_absent', 'boolean', 'If true, only create it if no API key of the tenant has this name.'),
     ],
     output: NEW_KEY,
-    errors: ['INVALID_NAME', 'KEY_LIMIT_REACHED'],
+    errors: ['INVALID_NAME', 'KEY_LIMIT_REACHED', 'KEY_NAME_TAKEN'],
     meaning:
       'Creates an API key for the same data with only the given permissions. This is the only response that contains it. Its ID is its beginning, and is not secret.',
   }),
   list: route('read', GROUP, {
     name: 'key.list',
     path: '/keys/list',
+    fields: [
+      optionalField(
+        'search',
+        'text',
+        'Only API keys whose names contain this text, in upper or lower case, or whose IDs start with it, including `insi_`.',
+      ),
+      optionalField('after', 'text', 'The `next` of the previous page.'),
+      optionalField('limit', 'count', `Maximum number to return. By default (also for 0) and at most ${KEY_PAGE_MAX}.`),
+    ],
     output: object({
       keys: listOf(
         object({
@@ -124,9 +138,11 @@ export const TENANT_KEYS = {
           lastUsedAt: nullable(time),
         }),
       ),
+      next: optional(nullable(string('<cursor>'))),
     }),
     meaning:
-      "Lists the tenant's API keys, starting with its own. An API key with permissions only sees those with the same or fewer rights. `permissions` is null for unrestricted ones. Those with several rules or with upload limits list them in `allow`. `last_used_at` is accurate to the hour.",
+      `Lists the tenant's API keys: its own, and then the oldest first. A page looks at no more than ${KEY_PAGE_SEARCHED_MAX}, so it can be short or empty. ` +
+      '`next` is null on the last page. An API key with permissions only sees those with the same or fewer rights. `permissions` is null for unrestricted ones. Those with several rules or with upload limits list them in `allow`. `last_used_at` is accurate to the hour.',
   }),
   own: route('node', GROUP, {
     name: 'key.own',
@@ -187,7 +203,7 @@ export const TENANT_KEYS = {
     output: always('status', 'ok'),
     errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND'],
     meaning:
-      'Deletes an API key, and the replaced ones with its name and rights that still overlap. When the response arrives, no node accepts them anymore, and their streams are closed.',
+      'Deletes an API key, and the replaced ones with its name and rights that still overlap. A name deletes all API keys with that name that the caller may change. When the response arrives, no node accepts them anymore, and their streams are closed.',
   }),
 } as const
 
@@ -206,7 +222,7 @@ export const TENANT_ROTATE = route('write', ROOT, {
   }),
   errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND', 'ENTITY_AMBIGUOUS', 'KEY_LIMIT_REACHED'],
   meaning:
-    "Replaces all generated API keys of a tenant. `key` is the tenant's own. Aliases have an empty `name`. A chosen key stays valid until its declaration changes.",
+    "Replaces all generated API keys of a tenant. `key` is the tenant's own. Aliases have an empty `name`. A chosen key stays valid until its declaration changes. The response has about 75 bytes and the name for each API key. If it does not arrive, repeat the request with the same `Idempotency-Key` to get the same keys, or with a new one to replace those too.",
 })
 
 export const KEY_SECRET_RENEW = route('write', ROOT, {

@@ -15,6 +15,7 @@ const REFUSAL = object({
     'memory',
     'events',
     'subscribers',
+    'keys',
     'size',
     'time',
     'flush',

@@ -32,12 +32,15 @@ export const USAGE = object({
   events: named('events_emitted', count()),
   /** Open subscriptions on all nodes. */
   subscribers: count(),
+  /** Includes aliases, but neither the tenant's own key nor replaced ones. */
+  apiKeys: optional(count()),
 })
 const storageLimits = <Of extends Shape>(limit: Of) => ({
   diskBytes: named('bytes_on_disk', limit),
   memoryBytes: named('bytes_in_memory', limit),
   eventsPerDay: named('events_emitted', limit),
   subscribers: limit,
+  apiKeys: limit,
 })
 const allLimits = <Of extends Shape>(limit: Of) => ({
   ...storageLimits(limit),
@@ -61,6 +64,7 @@ const LIMIT_EFFECTS = [
   ['memoryBytes', 'memoryBytes', 'bytes of cache', 'The next write to the cache evicts entries, or is refused'],
   ['eventsPerDay', 'events', 'events today', 'New events are refused'],
   ['subscribers', 'subscribers', 'subscribers', 'New subscribers are refused'],
+  ['apiKeys', 'apiKeys', 'API keys', 'New API keys are refused'],
 ] as const
 
 /** A warning for each of the limits that is below the usage. */

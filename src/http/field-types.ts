@@ -10,6 +10,7 @@ import { FIELD_SCHEMAS } from '../contract/field-schemas.ts'
 import type { FieldType } from '../contract/field-schemas.ts'
 import { PERMISSIONS, SPACES, arePatternsSmall, isUploadType } from '../contract/grant.ts'
 import type { Permission } from '../contract/grant.ts'
+import { KEYS_PER_TENANT_MAX } from '../contract/key-quota.ts'
 import {
   DATABASE_COUNT,
   EVENT_LEVELS_MAX,
@@ -231,6 +232,8 @@ function limitsField(fields: Fields, name: string, shape: Shape | undefined): un
     }
     if (limit !== null && !Number.isSafeInteger(limit))
       throw insiError('INVALID_LIMITS', `"${member}" must be an integer or null`)
+    if (wireName === 'api_keys' && Number(limit) > KEYS_PER_TENANT_MAX)
+      throw insiError('INVALID_LIMITS', `"${member}" can be at most ${KEYS_PER_TENANT_MAX}`)
     return [[wireName, limit] as const]
   })
   return shape?.fromWire(Object.fromEntries(limits))

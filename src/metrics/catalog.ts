@@ -16,7 +16,7 @@ export const PROPOSAL_OUTCOMES = [
   'upgrade_pending',
 ] as const
 export const WRITE_PHASES = ['queue', 'append', 'fsync', 'replicate', 'apply'] as const
-export const QUOTA_RESOURCES = ['disk', 'memory', 'events', 'subscribers'] as const
+export const QUOTA_RESOURCES = ['disk', 'memory', 'events', 'subscribers', 'keys'] as const
 
 /** Upper bounds of histogram buckets. */
 const DISK_BUCKETS_SECONDS = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1] as const
@@ -367,7 +367,7 @@ export const TENANT_SERIES = seriesTable({
   insi_refusals_total: {
     unit: 'requests',
     labels: ['tenant', 'reason'],
-    help: 'HTTP requests and Redis commands that were refused, and connections that a limit has closed, by the name of the tenant, or `(unknown)` before a login. The reason is a quota (`disk`, `memory`, `events`, `subscribers`), `size`, `time`, `flush`, `permission`, `rate`, `capacity`, or `protocol` for requests that do not arrive properly. Each reason has up to 20 tenants, and `(others)`. A series ends 15 minutes after its last refusal.',
+    help: 'HTTP requests and Redis commands that were refused, and connections that a limit has closed, by the name of the tenant, or `(unknown)` before a login. The reason is a quota (`disk`, `memory`, `events`, `subscribers`, `keys`), `size`, `time`, `flush`, `permission`, `rate`, `capacity`, or `protocol` for requests that do not arrive properly. Each reason has up to 20 tenants, and `(others)`. A series ends 15 minutes after its last refusal.',
   },
   insi_near_quota_usage_ratio: {
     labels: ['tenant', 'resource'],

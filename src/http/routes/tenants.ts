@@ -83,8 +83,8 @@ export function tenantHandlers(deps: HttpDeps): Handlers {
       },
     ),
     ...routeHandler(KEYS.delete, ({ key }, { caller }) => tenants.delete(key, caller), KEY_WORDS),
-    ...routeHandler(TENANT_KEYS.create, ({ allow, name, requestsPerSecond, ttlMs, ...rule }, { caller }) =>
-      apiKeys.create(caller, name.trim(), { rules: allow ?? [rule], requestsPerSecond }, ttlMs),
+    ...routeHandler(TENANT_KEYS.create, ({ allow, ifAbsent, name, requestsPerSecond, ttlMs, ...rule }, { caller }) =>
+      apiKeys.create(caller, name.trim(), { rules: allow ?? [rule], requestsPerSecond }, ttlMs, ifAbsent),
     ),
     ...routeHandler(TENANT_KEYS.own, (_input, { caller, ctx }) => ({
       ...apiKeys.own(caller),
@@ -98,7 +98,7 @@ export function tenantHandlers(deps: HttpDeps): Handlers {
       if (ctx.state.session !== null) throw insiError('PERMISSION_DENIED', 'A console session has no signing key')
       sendJson(ctx, JSON.stringify(await apiKeys.signingKey(callerOf(ctx))))
     },
-    ...routeHandler(TENANT_KEYS.list, (_input, { caller, consistency }) => apiKeys.list(caller, consistency)),
+    ...routeHandler(TENANT_KEYS.list, (page, { caller, consistency }) => apiKeys.list(caller, page, consistency)),
     ...routeHandler(TENANT_KEYS.rotate, ({ key, overlapMs }, { caller }) => apiKeys.rotate(caller, key, overlapMs)),
     ...routeHandler(TENANT_KEYS.delete, ({ key }, { caller }) => apiKeys.delete(caller, key)),
     ...routeHandler(TENANT_ROTATE, ({ overlapMs, tenant }, { caller }) =>

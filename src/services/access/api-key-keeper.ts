@@ -7,10 +7,11 @@ import type { KeyRecord } from '../../state/state-reader.ts'
 import type { Parts } from '../parts.ts'
 import { regularWork } from '../requests/regular-work.ts'
 import type { RegularWork } from '../requests/regular-work.ts'
+import { inBatches } from './key-batches.ts'
 import type { TokenSecret } from './token-secret.ts'
 
 export const KEY_USE_REPORT_INTERVAL_MS = 60_000
-/** Maximum number of keys to report or delete at a time. The rest follow in the next round. */
+/** Maximum number of keys to report or delete at a time. */
 const KEYS_PER_ROUND_MAX = 1_000
 
 interface ApiKeyKeeperDeps extends Parts<'clock' | 'log' | 'reader' | 'replicator' | 'proposer'> {
@@ -55,21 +56,21 @@ export class ApiKeyKeeper {
   async #reportUses(): Promise<void> {
     const { clock, proposer } = this.#deps
     this.#periodMs = useTimeOf(clock.nowMs())
-    const keyUuids = [...this.#used].slice(0, KEYS_PER_ROUND_MAX)
-    if (keyUuids.length === 0) return
-    await proposer.submit({ type: 'keys.used', timeMs: clock.nowMs(), keyUuids })
-    for (const keyUuid of keyUuids) this.#used.delete(keyUuid)
+    for (let leftCount = this.#used.size; leftCount > 0; leftCount -= KEYS_PER_ROUND_MAX) {
+      const keyUuids = this.#used.values().take(KEYS_PER_ROUND_MAX).toArray()
+      await proposer.submit({ type: 'keys.used', timeMs: clock.nowMs(), keyUuids })
+      for (const keyUuid of keyUuids) this.#used.delete(keyUuid)
+    }
   }
 
   async #lead(): Promise<void> {
     const { clock, log, proposer, reader, replicator, secret } = this.#deps
     if (replicator.channel.leadership.leader !== 'self') return
     // A new leader uses its own clock until it knows the cluster's time, so only the state's time counts.
-    if (reader.expiredKeys(clock.nowMs()).length > 0) await proposer.writeBarrier()
-    const expired = reader.expiredKeys(reader.timeMs).slice(0, KEYS_PER_ROUND_MAX)
-    for (const { tenantId, keyUuid } of expired) {
-      await proposer.submit({ type: 'key.delete', timeMs: clock.nowMs(), tenantId, keyUuid })
-    }
+    if (reader.expiredKeys(clock.nowMs(), 1).length > 0) await proposer.writeBarrier()
+    await inBatches(reader.expiredKeys(reader.timeMs, KEYS_PER_ROUND_MAX), ({ tenantId, keyUuid }) =>
+      proposer.submit({ type: 'key.delete', timeMs: clock.nowMs(), tenantId, keyUuid }),
+    )
     if ((await secret.reseal()) || this.#hasWarned) return
     this.#hasWarned = true
     log.warn(

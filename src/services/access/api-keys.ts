@@ -1,28 +1,31 @@
 // Creates, lists, rotates and deletes the API keys of a tenant, including its aliases.
-import { isDeepStrictEqual } from 'node:util'
 import { expiryText } from '../../base/clock-ahead.ts'
 import { messageOf } from '../../base/errors.ts'
 import { expiryOf } from '../../base/expiry.ts'
 import { insiError } from '../../contract/errors.ts'
 import { SPACES, isSimple } from '../../contract/grant.ts'
 import type { AskedRule, Grant, Permission, Role, Rule } from '../../contract/grant.ts'
+import { KEYS_BEFORE_QUOTA_MAX } from '../../contract/key-quota.ts'
+import { KEY_PAGE_MAX, KEY_PAGE_SEARCHED_MAX } from '../../contract/key-routes.ts'
 import type { TENANT_KEYS } from '../../contract/key-routes.ts'
+import { GENERATED_KEY } from '../../contract/key-shapes.ts'
 import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
+import type { ParsedInputOf } from '../../contract/parsed-input.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
+import { VERSION_OF_0_9 } from '../../state/commands/command-codec.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
-import type { KeyRecord, StateReader, TenantRecord } from '../../state/state-reader.ts'
+import type { KeyRecord, StateReader } from '../../state/state-reader.ts'
 import { isChosen, isCurrentChosen } from '../../state/tables/tenant-table.ts'
 import type { Caller } from '../requests/caller.ts'
 import { isRepeated, newUuid, once, stepOf } from '../requests/idempotency.ts'
 import { rejectionError } from '../requests/proposer.ts'
 import type { ApiKeyParts } from './api-key-parts.ts'
 import { commonRules, mayGrant, patternsOf, permissionsOf } from './grants.ts'
+import { inBatches } from './key-batches.ts'
 import { newRuleOf } from './new-rules.ts'
 import {
   deleteWithReplaced,
-  endsWith,
   isPlaceholder,
-  isReplaced,
   overlapFor,
   requireMayCreate,
   requireNotSuccessor,
@@ -35,6 +38,7 @@ import type { TokenCodec, TokenContent } from './tokens.ts'
 const LISTED_KEY_BYTES = 1024
 /** A key can be rotated until it is deleted. The next round finds its successor. */
 const DELETION_ROUNDS_MAX = 6
+const CURSOR = /^(\d{1,15})\.([\da-f-]{0,36})$/
 
 type AskedGrant = Omit<Grant, 'rules'> & { readonly rules: readonly AskedRule[] }
 type NewKey = OutputOf<typeof TENANT_KEYS.create>
@@ -49,12 +53,18 @@ export function createApiKeys(deps: ApiKeyParts) {
   }
 
   return {
-    /** `ttlMs` is null for a key that never expires. Rejects with MISSING_FIELD, PERMISSION_DENIED or KEY_LIMIT_REACHED. */
-    async create(caller: Caller, name: string, asked: AskedGrant, ttlMs: number | null): Promise<NewKey> {
+    /** `ttlMs` is null for a key that never expires. Rejects with MISSING_FIELD, PERMISSION_DENIED, KEY_LIMIT_REACHED or KEY_NAME_TAKEN. */
+    async create(
+      caller: Caller,
+      name: string,
+      asked: AskedGrant,
+      ttlMs: number | null,
+      ifAbsent = false,
+    ): Promise<NewKey> {
       requireManager(caller)
       const grant = { ...asked, rules: asked.rules.map(newRuleOf) }
       if (!mayGrant(caller, grant)) throw insiError('PERMISSION_DENIED', 'A key cannot create one that has more access')
-      return createKey(deps, caller, { name, grant, ttlMs: ttlMs ?? 0 })
+      return createKey(deps, caller, { name, grant, ttlMs: ttlMs ?? 0, ifAbsent })
     },
 
     /** Only for root. Resolves once every node has the new secret. */
@@ -83,20 +93,17 @@ export function createApiKeys(deps: ApiKeyParts) {
       return { id: keyIdOf(key), key: (await secret.needed()).make(key) }
     },
 
-    /** The keys of the tenant that the caller may change: its own first, then the others from oldest to newest. */
-    async list(caller: Caller, consistency: Consistency): Promise<OutputOf<typeof TENANT_KEYS.list>> {
+    /** A page of the keys that the caller may change: the tenant's own first, then the others from oldest to newest. */
+    async list(
+      caller: Caller,
+      page: ParsedInputOf<typeof TENANT_KEYS.list>,
+      consistency: Consistency,
+    ): Promise<OutputOf<typeof TENANT_KEYS.list>> {
       requireManager(caller)
       return readGate.read(caller, consistency, ['value'], () => {
-        const tenant = reader.tenant(caller.tenantId)
-        const records = (tenant?.otherKeyUuids ?? []).flatMap((keyUuid) => reader.key(keyUuid) ?? [])
-        const own = reader.key(caller.keyUuid)
-        const ordered = [...(own === undefined ? [] : [own]), ...records.sort((a, b) => a.createdAtMs - b.createdAtMs)]
-        readGate.count(caller, ordered.length * LISTED_KEY_BYTES)
-        return {
-          keys: ordered
-            .filter((key) => mayChange(caller, key))
-            .map((key) => described(key, deps.replicator.clockAheadMs)),
-        }
+        const { keys, next, searchedCount } = pageOf(reader, caller, page)
+        readGate.count(caller, searchedCount * LISTED_KEY_BYTES)
+        return { keys: keys.map((key) => described(key, replicator.clockAheadMs)), next }
       })
     },
 
@@ -111,7 +118,7 @@ export function createApiKeys(deps: ApiKeyParts) {
       const made = reader.key(keyUuid)
       const old = changeable(caller, made ?? authenticator.resolve(tokenOrId).key, isChosen)
       if (made === undefined) {
-        requireNotSuccessor(reader, caller, old)
+        requireNotSuccessor(reader, caller, [old])
         requireMayCreate(reader, caller, old)
       }
       authenticator.requireLifetime(caller, made?.expiresAtMs ?? expiryOf(old.ttlMs, clock.nowMs()))
@@ -125,6 +132,7 @@ export function createApiKeys(deps: ApiKeyParts) {
         newKeyUuid: content.keyUuid,
         tokenDigest: tokenDigest(key),
         overlapMs: overlapFor(old, overlapMs ?? KEY_OVERLAP_MS_DEFAULT, clock.nowMs()),
+        ...(hasKeyQuota(deps) && { check: 'quota' }),
       })
       if (overlapMs === 0) await revocations.settle()
       return { id: keyIdOf(content), key }
@@ -180,69 +188,79 @@ export function createAliases(deps: ApiKeyParts) {
       if (caller.kind === 'root') return []
       const codec = await secret.needed()
       readGate.requireAccess(caller)
-      const tenant = reader.tenant(caller.tenantId)
-      if (tenant === undefined) return []
       // A key that has been replaced must not learn an alias that outlasts it.
-      const endOf = (keyUuid: string): number => reader.key(keyUuid)?.expiresAtMs || Infinity
-      const otherKeyUuids = tenant.otherKeyUuids.filter((one) => endOf(one) <= endOf(caller.presentedKeyUuid))
-      return aliasTokens(secret, codec, { ...tenant, otherKeyUuids }, reader)
+      const endMs = reader.key(caller.presentedKeyUuid)?.expiresAtMs || Infinity
+      const aliases = reader
+        .keysOfKind(caller.tenantId, 'alias')
+        .filter((key) => (key.expiresAtMs || Infinity) <= endMs)
+      return aliasTokens(secret, codec, aliases)
     },
   }
 }
 
-/** The tokens of a tenant's aliases, in byte order. `codec` is the result of secret.needed(). */
-export function aliasTokens(
-  secret: TokenSecret,
-  codec: TokenCodec,
-  { otherKeyUuids }: TenantRecord,
-  reader: StateReader,
-): string[] {
-  return otherKeyUuids
-    .flatMap((keyUuid) => reader.key(keyUuid) ?? [])
-    .filter((key) => key.kind === 'alias' && !isPlaceholder(key))
+/** In byte order. `codec` is the result of secret.needed(). */
+export function aliasTokens(secret: TokenSecret, codec: TokenCodec, aliases: Iterable<KeyRecord>): string[] {
+  return [...aliases]
+    .filter((key) => !isPlaceholder(key))
     .map(({ keyUuid }) => secret.issuedToken(codec, { kind: 'alias', keyUuid }))
     .sort()
 }
 
-/** The keys with permissions that have this name, and that the caller may change. */
-function keysNamed(reader: StateReader, caller: Caller, name: string): KeyRecord[] {
-  return (reader.tenant(caller.tenantId)?.otherKeyUuids ?? [])
-    .flatMap((keyUuid) => reader.key(keyUuid) ?? [])
-    .filter((key) => key.kind === 'key' && key.name === name && mayChange(caller, key))
+/** The cursor is the creation time and the UUID of the last key that the page has looked at. */
+function pageOf(reader: StateReader, caller: Caller, { after, limit, search }: ParsedInputOf<typeof TENANT_KEYS.list>) {
+  const [, timeMs, keyUuid = ''] = CURSOR.exec(after ?? '0.') ?? []
+  if (timeMs === undefined) throw insiError('INVALID_FIELD', 'after must be the next of the previous page')
+  const [text, isId] = [search?.toLowerCase() ?? '', GENERATED_KEY.test(search ?? '')]
+  const isWanted = (key: KeyRecord): boolean =>
+    (key.name.toLowerCase().includes(text) || (isId && keyIdOf(key).startsWith(search ?? ''))) && mayChange(caller, key)
+  const own = after === null ? reader.key(caller.keyUuid) : undefined
+  const keys = own !== undefined && isWanted(own) ? [own] : []
+  const countMax = Math.min(limit ?? KEY_PAGE_MAX, KEY_PAGE_MAX)
+  let last = { createdAtMs: Number(timeMs), keyUuid }
+  let searchedCount = 0
+  for (const key of reader.keysOf(caller.tenantId, last)) {
+    if (keys.length === countMax || searchedCount === KEY_PAGE_SEARCHED_MAX)
+      return { keys, searchedCount, next: `${last.createdAtMs}.${last.keyUuid}` }
+    if (isWanted(key)) keys.push(key)
+    last = key
+    searchedCount += 1
+  }
+  return { keys, searchedCount, next: null }
 }
 
-/** The key that a name stands for. Throws INVALID_TARGET_KEY if there is none, or if deleting it would leave another one with that name. */
-function keyNamed(reader: StateReader, caller: Caller, name: string): KeyRecord {
-  const named = keysNamed(reader, caller, name)
-  const key = named.find((one) => !isReplaced(one)) ?? named[0]
-  if (key === undefined)
-    throw insiError('INVALID_TARGET_KEY', 'No API key has this name, ID or text. Look it up in the list of keys')
-  if (named.every((other) => other === key || endsWith(key, other))) return changeable(caller, key, isCurrentChosen)
-  throw insiError('INVALID_TARGET_KEY', 'Several API keys have this name. Use the ID from the list of keys')
-}
-
-/** Also deletes the successors of rotations at the same time. A repeated request completes the first one. Call this after a read barrier. */
+/**
+ * Deletes all keys with this name that the caller may change, also the successors of rotations at the same time. A repeated request
+ * completes the first one. Call this after a read barrier.
+ */
 async function deleteNamed(deps: ApiKeyParts, caller: Caller, name: string): Promise<void> {
   const { clock, proposer, reader, replicator, revocations } = deps
+  /** The caller's own key comes last, because it can do nothing afterward. */
+  function nextKeys(): KeyRecord[] {
+    const named = [...reader.keysNamed(caller.tenantId, name)].filter((key) => mayChange(caller, key))
+    requireNotSuccessor(reader, caller, named)
+    return named.length === 1 ? named : named.filter(({ keyUuid }) => keyUuid !== caller.presentedKeyUuid)
+  }
   async function remove(step: Caller, keyUuid: string): Promise<void> {
     const result = await submitDeletion(deps, step, keyUuid)
     // A rotation may have ended it.
     if (!result.ok && result.code !== 'API_KEY_NOT_FOUND') throw rejectionError(result.code, result.details)
   }
-  const first = isRepeated(caller, reader) ? undefined : keyNamed(reader, caller, name)
-  const maySucceed = ({ grant }: KeyRecord): boolean => first === undefined || isDeepStrictEqual(grant, first.grant)
-  await remove(caller, first?.keyUuid ?? '')
-  const { audit: _, ...last } = stepOf(caller, 'last')
+  const first = isRepeated(caller, reader) ? '' : nextKeys()[0]?.keyUuid
+  if (first === undefined)
+    throw insiError('INVALID_TARGET_KEY', 'No API key has this name, ID or text. Look it up in the list of keys')
+  await remove(caller, first)
+  const { idempotency: _key, ...step } = caller
+  const { audit: _audit, ...last } = stepOf(caller, 'last')
   try {
     for (let round = 0; !isRepeated(last, reader); round += 1) {
       await replicator.readBarrier()
-      const left = keysNamed(reader, caller, name).filter(maySucceed)
+      const left = nextKeys()
       if (left.length === 0) break
       if (round === DELETION_ROUNDS_MAX) throw new Error('it keeps being rotated')
-      await Promise.all(left.map(({ keyUuid }) => remove(stepOf(caller, keyUuid), keyUuid)))
+      await inBatches(left, ({ keyUuid }) => remove(step, keyUuid))
     }
     // It changes nothing, but marks the request as complete, so that a repetition leaves a later key with this name alone.
-    await proposer.apply(once(last, { type: 'keys.used', timeMs: clock.nowMs(), keyUuids: [] }))
+    await proposer.submit(once(last, { type: 'keys.used', timeMs: clock.nowMs(), keyUuids: [] }))
   } catch (error) {
     throw insiError('OUTCOME_UNKNOWN', `An API key with this name may still work (${messageOf(error)}). Try again`)
   }
@@ -267,11 +285,12 @@ function mayChange(caller: Caller, { grant }: KeyRecord): boolean {
 
 /** Creates another key of the caller's tenant. Without a grant, it is an alias. With TTL 0, it never expires. */
 export async function createKey(
-  { clock, authenticator, proposer, random, reader, replicator, secret }: ApiKeyParts,
+  deps: ApiKeyParts,
   caller: Caller,
-  { grant, name, ttlMs }: Pick<KeyRecord, 'grant' | 'name' | 'ttlMs'>,
+  { grant, ifAbsent, name, ttlMs }: Pick<KeyRecord, 'grant' | 'name' | 'ttlMs'> & { readonly ifAbsent?: boolean },
   role?: Role,
 ): Promise<NewKey> {
+  const { clock, authenticator, proposer, random, reader, replicator, secret } = deps
   await replicator.readBarrier()
   const uuid = newUuid(caller, 'key', random)
   const content: TokenContent = role ? operatorKeyOf(role, uuid) : { kind: grant ? 'key' : 'alias', keyUuid: uuid }
@@ -280,7 +299,7 @@ export async function createKey(
   if (reader.key(keyUuid) === undefined) requireMayCreate(reader, caller, { grant })
   authenticator.requireLifetime(caller, reader.key(keyUuid)?.expiresAtMs ?? expiryOf(ttlMs, clock.nowMs()))
   const key = (await secret.needed()).make(content)
-  await proposer.applyFor(caller, {
+  const result = await proposer.submitFor(caller, {
     type: 'key.create',
     timeMs: clock.nowMs(),
     tenantId: caller.tenantId,
@@ -289,26 +308,28 @@ export async function createKey(
     name,
     grant,
     ttlMs,
+    ...(ifAbsent ? { check: 'quota-and-name' } : role === undefined && hasKeyQuota(deps) && { check: 'quota' }),
   })
-  return { id: keyIdOf(content), key }
+  if (result.ok) return { id: keyIdOf(content), key }
+  if (result.code !== 'KEY_LIMIT_REACHED' || hasKeyQuota(deps)) throw rejectionError(result.code, result.details)
+  throw insiError(result.code, `A tenant can have ${KEYS_BEFORE_QUOTA_MAX} API keys until all nodes have been upgraded`)
 }
+
+/** Whether all nodes know the quota of API keys. */
+export const hasKeyQuota = ({ replicator }: Pick<ApiKeyParts, 'replicator'>): boolean =>
+  replicator.channel.commandVersion >= VERSION_OF_0_9
 
 export async function deleteKey(deps: ApiKeyParts, caller: Caller, keyUuid: string): Promise<void> {
-  const result = await submitDeletion(deps, caller, keyUuid)
+  const { reader, revocations } = deps
+  const key = reader.key(keyUuid)
+  if (key !== undefined) requireNotSuccessor(reader, caller, [key])
+  const result = await deleteWithReplaced(reader, caller, keyUuid, (step, one) => submitDeletion(deps, step, one))
   if (!result.ok) throw rejectionError(result.code, result.details)
-  await deps.revocations.settle()
+  await revocations.settle()
 }
 
-function submitDeletion(
-  { clock, proposer, reader }: ApiKeyParts,
-  caller: Caller,
-  keyUuid: string,
-): Promise<CommandResult> {
-  const key = reader.key(keyUuid)
-  if (key !== undefined) requireNotSuccessor(reader, caller, key)
-  return deleteWithReplaced(reader, caller, keyUuid, (step, one) =>
-    proposer.submitFor(step, { type: 'key.delete', timeMs: clock.nowMs(), tenantId: caller.tenantId, keyUuid: one }),
-  )
+function submitDeletion({ clock, proposer }: ApiKeyParts, caller: Caller, keyUuid: string): Promise<CommandResult> {
+  return proposer.submitFor(caller, { type: 'key.delete', timeMs: clock.nowMs(), tenantId: caller.tenantId, keyUuid })
 }
 
 /** Keys with a grant have already passed a permission check. */

@@ -17,12 +17,10 @@ import { keyIdOf, roleOf } from './tokens.ts'
 
 /** Oldest first. */
 export function operatorKeysOf(reader: StateReader): (KeyRecord & { readonly role: Role })[] {
-  return (reader.tenant(ROOT_TENANT_ID)?.otherKeyUuids ?? [])
-    .flatMap((keyUuid) => {
-      const [key, role] = [reader.key(keyUuid), roleOf({ keyUuid })]
-      return key && role ? { ...key, role } : []
-    })
-    .sort((a, b) => a.createdAtMs - b.createdAtMs)
+  return [...reader.keysOf(ROOT_TENANT_ID)].flatMap((key) => {
+    const role = roleOf(key)
+    return role ? { ...key, role } : []
+  })
 }
 
 export function createOperatorKeys(deps: ApiKeyParts) {

@@ -1,20 +1,16 @@
 // Recognizes API keys that have been replaced, keeps them away from their successors during the overlap, and ends them with those.
 import { isDeepStrictEqual } from 'node:util'
 import { HintedError, messageOf } from '../../base/errors.ts'
-import { expiryOf } from '../../base/expiry.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import type { KeyRecord, StateReader } from '../../state/state-reader.ts'
+import { isReplaced } from '../../state/tables/tenant-table.ts'
 import type { Caller } from '../requests/caller.ts'
 import { isRepeated, stepOf } from '../requests/idempotency.ts'
 import type { Requester } from '../requests/idempotency.ts'
 
 /** Longer than a command takes to reach the leader. */
 const EARLY_END_MS = 5_000
-
-/** The only trace of a rotation is that the key ends early. */
-export const isReplaced = ({ createdAtMs, expiresAtMs, ttlMs }: KeyRecord): boolean =>
-  expiresAtMs !== expiryOf(ttlMs, createdAtMs)
 
 /** Marks an alias that only exists between two steps of a rotation. Nobody is told its token. */
 export const PLACEHOLDER_DIGEST = Buffer.alloc(32)
@@ -46,30 +42,31 @@ export function overlapFor(key: KeyRecord, overlapMs: number, nowMs: number): nu
 }
 
 /** Call this after a read barrier. Throws PERMISSION_DENIED. */
-export function requireNotSuccessor(reader: StateReader, caller: Caller, target: KeyRecord): void {
-  if (isSuccessor(reader, caller.presentedKeyUuid, target)) throw refusal('change newer keys')
+export function requireNotSuccessor(reader: StateReader, caller: Caller, targets: readonly KeyRecord[]): void {
+  if (targets.some(successorTestOf(reader, caller.presentedKeyUuid))) throw refusal('change newer keys')
 }
 
 /** A replaced key can only change the keys that existed before its rotation. */
-function isSuccessor(reader: StateReader, ownKeyUuid: string, target: KeyRecord): boolean {
+function successorTestOf(reader: StateReader, ownKeyUuid: string): (target: KeyRecord) => boolean {
   const own = reader.key(ownKeyUuid)
-  if (own === undefined || own.keyUuid === target.keyUuid || !isReplaced(own)) return false
-  const { keyUuid = '', otherKeyUuids = [] } = reader.tenant(own.tenantId) ?? {}
+  if (own === undefined || !isReplaced(own)) return () => false
+  const { createdAtMs, name, tenantId } = own
   // A successor has the same name, and a rotation of all keys begins with the tenant's own.
-  const rotationsMs = [keyUuid, ...otherKeyUuids]
-    .flatMap((one) => reader.key(one) ?? [])
-    .filter(({ createdAtMs, kind, name }) => createdAtMs > own.createdAtMs && (kind === 'entity' || name === own.name))
-    .filter(({ kind }) => kind !== 'alias')
-    .map(({ createdAtMs }) => createdAtMs)
-  return target.createdAtMs >= (rotationsMs.length === 0 ? own.createdAtMs : Math.min(...rotationsMs))
+  const rotationsMs = [
+    reader.key(reader.tenant(tenantId)?.keyUuid ?? ''),
+    ...reader.keysOfKind(tenantId, 'entity'),
+    reader.keysNamed(tenantId, name, own).find((key) => key.createdAtMs > createdAtMs),
+  ].flatMap((key) => (key !== undefined && key.createdAtMs > createdAtMs ? key.createdAtMs : []))
+  const rotatedAtMs = rotationsMs.length === 0 ? createdAtMs : Math.min(...rotationsMs)
+  return (target) => target.keyUuid !== ownKeyUuid && target.createdAtMs >= rotatedAtMs
 }
 
-/** Whether deleting `deleted` also ends `other`. A key does not record its successor, but has the same name and rights. */
-export const endsWith = (deleted: KeyRecord, other: KeyRecord): boolean =>
-  isReplaced(other) &&
-  other.kind === deleted.kind &&
-  other.name === deleted.name &&
-  isDeepStrictEqual(other.grant, deleted.grant)
+/** The replaced keys that end with `key`. A key does not record its successor, but has the same kind, name and rights. */
+function endingWith(reader: StateReader, { grant, kind, name, tenantId }: KeyRecord): KeyRecord[] {
+  return (kind === 'key' ? reader.keysNamed(tenantId, name) : reader.keysOfKind(tenantId, kind))
+    .filter((other) => isReplaced(other) && other.name === name && isDeepStrictEqual(other.grant, grant))
+    .toArray()
+}
 
 /**
  * Deletes a key, and the replaced keys that end with it. The key comes last, so that a retry after an interruption still finds the others.
@@ -84,10 +81,10 @@ export async function deleteWithReplaced<Of extends Requester & { readonly prese
   const key = isRepeated(requester, reader) ? undefined : reader.key(keyUuid)
   if (key === undefined) return remove(requester, keyUuid)
   const { presentedKeyUuid = '' } = requester
-  const replaced = (reader.tenant(key.tenantId)?.otherKeyUuids ?? [])
-    .filter((one) => one !== keyUuid && one !== presentedKeyUuid)
-    .flatMap((one) => reader.key(one) ?? [])
-    .filter((other) => endsWith(key, other) && !isSuccessor(reader, presentedKeyUuid, other))
+  const isSuccessor = successorTestOf(reader, presentedKeyUuid)
+  const replaced = endingWith(reader, key).filter(
+    (other) => other.keyUuid !== keyUuid && other.keyUuid !== presentedKeyUuid && !isSuccessor(other),
+  )
   let hasDeleted = false
   try {
     for (const other of replaced) {

@@ -12,21 +12,19 @@ export const NO_RIGHTS = {
 
 /** Root can only have so many keys, so `deletions` remove those of deleted tenants to make room. */
 export function revokingCommands(
-  reader: Pick<StateReader, 'tenantsNamed' | 'tenant' | 'key'>,
+  reader: Pick<StateReader, 'tenantsNamed' | 'keysOf'>,
   tenant: TenantRecord,
   timeMs: number,
 ): { readonly deletions: readonly CommandOf<'key.delete'>[]; readonly creation: CommandOf<'key.create'> } {
   const root = { timeMs, tenantId: ROOT_TENANT_ID }
-  const unneeded = (reader.tenant(ROOT_TENANT_ID)?.otherKeyUuids ?? []).filter((keyUuid) => {
-    const key = reader.key(keyUuid)
-    return (
-      key?.kind === 'key' &&
+  const unneeded = [...reader.keysOf(ROOT_TENANT_ID)].filter(
+    (key) =>
+      key.kind === 'key' &&
       roleOf(key) === undefined &&
-      !reader.tenantsNamed(key.name).some((one) => revocationOf(one) === keyUuid)
-    )
-  })
+      !reader.tenantsNamed(key.name).some((one) => revocationOf(one) === key.keyUuid),
+  )
   return {
-    deletions: unneeded.map((keyUuid) => ({ type: 'key.delete', ...root, keyUuid })),
+    deletions: unneeded.map(({ keyUuid }) => ({ type: 'key.delete', ...root, keyUuid })),
     creation: {
       type: 'key.create',
       ...root,

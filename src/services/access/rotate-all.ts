@@ -1,21 +1,30 @@
 // Replaces all generated API keys of a tenant.
 import { must } from '../../base/assert.ts'
+import { delay } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
+import { KEYS_BEFORE_QUOTA_MAX } from '../../contract/key-quota.ts'
 import type { TENANT_ROTATE } from '../../contract/key-routes.ts'
-import { KEYS_PER_TENANT_MAX } from '../../contract/limits.ts'
 import type { OutputOf } from '../../contract/route.ts'
+import { overlapsLeft } from '../../state/apply/api-keys.ts'
+import type { CommandResult, DirectCommand } from '../../state/commands/commands.ts'
 import type { KeyRecord } from '../../state/state-reader.ts'
-import { isCurrentChosen } from '../../state/tables/tenant-table.ts'
+import { isCurrentChosen, isReplaced } from '../../state/tables/tenant-table.ts'
 import { isRepeated, newUuid, once, stepOf } from '../requests/idempotency.ts'
 import type { Requester } from '../requests/idempotency.ts'
 import type { ApiKeyParts } from './api-key-parts.ts'
-import { PLACEHOLDER_DIGEST, isPlaceholder, isReplaced, overlapFor } from './replaced-keys.ts'
+import { hasKeyQuota } from './api-keys.ts'
+import { inBatches } from './key-batches.ts'
+import { PLACEHOLDER_DIGEST, isPlaceholder, overlapFor } from './replaced-keys.ts'
 import { tokenDigest } from './tokens.ts'
 
 /** Whoever has an old key can create others until it is replaced. The next round finds those. */
 const ROUNDS_MAX = 6
-const STEPS_MAX = ROUNDS_MAX * (2 * KEYS_PER_TENANT_MAX + 1)
+/** More keys get one record together, so that they do not push the other records of root out of the audit log. */
+const AUDITED_KEYS_MAX = 1_000
+/** The UUIDs of the keys that a request creates for one purpose are the same from here on, so that a repetition recognizes them. */
+const MARK_OFFSET = 18
+const TOKENS_PER_TURN = 1_000
 
 const isLastingAlias = (key: KeyRecord): boolean => key.kind === 'alias' && !isReplaced(key) && !isPlaceholder(key)
 
@@ -23,117 +32,134 @@ type Purpose = 'key' | 'unused' | 'placeholder'
 
 /** Afterward, only a chosen key and the returned ones outlast the overlap. A repeated request completes the first one. */
 export async function rotateAll(
-  { authenticator, clock, proposer, random, reader, replicator, revocations, secret }: ApiKeyParts,
+  deps: ApiKeyParts,
   root: Requester,
   tenant: string,
   overlapMs: number,
 ): Promise<OutputOf<typeof TENANT_ROTATE>> {
+  const { authenticator, clock, proposer, random, reader, replicator, revocations, secret } = deps
   const codec = await secret.needed()
   await replicator.readBarrier()
-  const uuidOf = (purpose: Purpose, step: number): string => newUuid(root, `${purpose} ${step}`, random)
+  const markOf = (purpose: Purpose): string => newUuid(root, purpose, random).slice(MARK_OFFSET)
+  // Only a rotation can shorten an overlap, so a key that already has a successor gets an unused one.
+  const marks = { key: markOf('key'), unused: markOf('unused'), placeholder: markOf('placeholder') }
+  const isMade = (purpose: Purpose, { keyUuid }: KeyRecord): boolean => keyUuid.endsWith(marks[purpose])
+  const uuidOf = (purpose: Purpose, step: string): string =>
+    newUuid(root, step, random).slice(0, MARK_OFFSET) + marks[purpose]
   const isRepeat = isRepeated(root, reader)
-  const first = isRepeat ? reader.key(uuidOf('key', 0)) : undefined
+  const first = isRepeat ? reader.key(uuidOf('key', 'own')) : undefined
   if (isRepeat && first === undefined) throw insiError('IDEMPOTENCY_KEY_EXPIRED')
   const { tenantId } = first ?? authenticator.resolve(authenticator.tenantKeyOf(tenant)).tenant
-  const earlier = (purpose: Purpose) =>
-    new Set(Array.from({ length: isRepeat ? STEPS_MAX : 0 }, (_, step) => uuidOf(purpose, step)))
-  // Only a rotation can shorten an overlap, so a key that already has a successor gets an unused one.
-  const created = { key: earlier('key'), unused: earlier('unused') }
-  const allKeys = (): KeyRecord[] => {
-    const { keyUuid = '', otherKeyUuids = [] } = reader.tenant(tenantId) ?? {}
-    return [keyUuid, ...otherKeyUuids].flatMap((one) => reader.key(one) ?? [])
-  }
-  const oldKeys = (round: number): KeyRecord[] =>
-    allKeys().filter((key) => {
-      if (created.key.has(key.keyUuid) || created.unused.has(key.keyUuid) || isCurrentChosen(key)) return false
-      return (key.expiresAtMs || Infinity) > reader.timeMs + (round === 0 && !isReplaced(key) ? 0 : overlapMs)
-    })
+  const nameNow = (): string => reader.tenant(tenantId)?.name ?? ''
+  const ownKey = (): KeyRecord | undefined => reader.key(reader.tenant(tenantId)?.keyUuid ?? '')
+  const allKeys = (): KeyRecord[] => [ownKey() ?? []].flat().concat(reader.keysOf(tenantId).toArray())
+  const isOld = (key: KeyRecord, round: number): boolean =>
+    (key.expiresAtMs || Infinity) > reader.timeMs + (round === 0 && !isReplaced(key) ? 0 : overlapMs) &&
+    !(isMade('key', key) || isMade('unused', key) || isCurrentChosen(key))
 
-  const hasRoomFor = (count: number): boolean => allKeys().length - 1 + count <= KEYS_PER_TENANT_MAX
+  const hasQuota = hasKeyQuota(deps)
+  const unchecked = hasQuota ? ({ check: 'none' } as const) : {}
+  const hasRoomFor = (count: number): boolean => hasQuota || allKeys().length - 1 + count <= KEYS_BEFORE_QUOTA_MAX
   const remove = (keyUuid: string) => proposer.submit({ type: 'key.delete', timeMs: clock.nowMs(), tenantId, keyUuid })
 
-  function newKey({ kind }: KeyRecord, purpose: Purpose, step: number) {
+  const { audit, ...unaudited } = root
+  let requester = root
+  /** The idempotency key has expired. No repetition can begin anymore, so this request must go on without it. */
+  let isLate = false
+  async function submit(step: string, command: DirectCommand): Promise<CommandResult> {
+    const { idempotency: _, ...late } = requester
+    const result = await proposer.submit(once(isLate ? late : stepOf(requester, step), command))
+    if (result.ok || result.code !== 'IDEMPOTENCY_KEY_EXPIRED') return result
+    isLate = true
+    return proposer.submit(once(late, command))
+  }
+
+  function newKey({ kind }: KeyRecord, purpose: Purpose, step: string) {
     const keyUuid = uuidOf(purpose, step)
-    const fields = { timeMs: clock.nowMs(), tenantId, keyUuid }
-    if (purpose !== 'placeholder') created[purpose].add(keyUuid)
-    const isHidden = kind === 'alias' && purpose !== 'key'
-    return { ...fields, tokenDigest: isHidden ? PLACEHOLDER_DIGEST : tokenDigest(codec.make({ kind, keyUuid })) }
+    const digest =
+      kind === 'alias' && purpose !== 'key' ? PLACEHOLDER_DIGEST : tokenDigest(codec.make({ kind, keyUuid }))
+    return { timeMs: clock.nowMs(), tenantId, keyUuid, tokenDigest: digest, ...unchecked }
+  }
+
+  function rotationOf(old: KeyRecord, purpose: Purpose, step: string) {
+    const { keyUuid: newKeyUuid, ...fields } = newKey(old, purpose, step)
+    const rotation = { keyUuid: old.keyUuid, newKeyUuid, overlapMs: overlapFor(old, overlapMs, fields.timeMs) }
+    return { type: 'key.rotate', ...fields, ...rotation } as const
   }
 
   /** Resolves with the UUID of the successor, or undefined if the old key is gone. */
-  async function rotate(old: KeyRecord, purpose: Purpose, step: number): Promise<string | undefined> {
-    const { keyUuid: newKeyUuid, ...fields } = newKey(old, purpose, step)
-    const rotation = {
-      ...fields,
-      keyUuid: old.keyUuid,
-      newKeyUuid,
-      overlapMs: overlapFor(old, overlapMs, fields.timeMs),
-    }
-    const result = await proposer.submit(once(stepOf(root, step), { type: 'key.rotate', ...rotation }))
-    if (!result.ok && (step === 0 || result.code !== 'API_KEY_NOT_FOUND')) throw insiError(result.code)
-    return result.ok ? newKeyUuid : undefined
+  async function rotate(old: KeyRecord, purpose: Purpose): Promise<string | undefined> {
+    const rotation = rotationOf(old, purpose, old.keyUuid)
+    const result = await submit(old.keyUuid, rotation)
+    if (!result.ok && result.code !== 'API_KEY_NOT_FOUND') throw insiError(result.code)
+    return result.ok ? rotation.newKeyUuid : undefined
   }
 
   /** A rotation would start the lifetime again, so the successor is created separately: first, if there is room, so that no failure loses it. */
-  async function replaceTemporary(old: KeyRecord, hasRoom: boolean, nextStep: () => number): Promise<void> {
-    const create = async (step: number): Promise<string> => {
+  async function replaceTemporary(old: KeyRecord, hasRoom: boolean): Promise<void> {
+    const create = async (): Promise<string> => {
+      const step = `successor of ${old.keyUuid}`
       const fields = { ...newKey(old, 'key', step), name: old.name, grant: old.grant }
       const ttlMs = Math.max(1, old.expiresAtMs - fields.timeMs)
-      await proposer.apply(once(stepOf(root, step), { type: 'key.create', ...fields, ttlMs }))
+      const result = await submit(step, { type: 'key.create', ...fields, ttlMs })
+      if (!result.ok) throw insiError(result.code)
       return fields.keyUuid
     }
-    const successor = hasRoom ? await create(nextStep()) : undefined
-    const unused = await rotate(old, 'unused', nextStep())
-    const surplus = unused ?? successor
+    const successor = hasRoom ? await create() : undefined
+    const unused = await rotate(old, 'unused')
+    // A late request cannot tell whether the old key was deleted, or replaced by a repetition that is still running.
+    const surplus = unused ?? (isLate ? undefined : successor)
     if (surplus !== undefined) await remove(surplus)
-    if (unused !== undefined && !hasRoom) await create(nextStep())
+    if (unused !== undefined && !hasRoom) await create()
   }
 
   async function rotateOthers(): Promise<void> {
-    let step = 0
-    const nextStep = (): number => {
-      do step += 1
-      while (isRepeated(stepOf(root, step), reader))
-      return step
-    }
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       await revocations.settle()
       await replicator.readBarrier()
-      for (const { keyUuid } of allKeys().filter((key) => created.unused.has(key.keyUuid))) await remove(keyUuid)
-      const left = oldKeys(round)
+      const keys = allKeys()
+      const [unused, left] = [keys.filter((key) => isMade('unused', key)), keys.filter((key) => isOld(key, round))]
+      await inBatches(unused, ({ keyUuid }) => remove(keyUuid))
       if (left.length === 0) return
+      requester = left.length > AUDITED_KEYS_MAX ? unaudited : root
+      if (requester !== root) {
+        const details = { keys: left.length, overlap_ms: overlapMs }
+        await audit?.note({ action: 'key.rotate-all', entity: nameNow(), target: null, details })
+      }
       const hasRoom = hasRoomFor(2 * left.length)
       // An old alias could list the new ones, so those are only created in the next round.
-      const hasListers = left.filter(({ kind }) => kind === 'alias').length > 1 && left.some(isLastingAlias)
-      const replace = (key: KeyRecord): Promise<unknown> => {
-        if (isReplaced(key)) return rotate(key, 'unused', nextStep())
-        if (hasListers && key.kind === 'alias') return rotate(key, 'placeholder', nextStep())
-        return key.ttlMs === 0 ? rotate(key, 'key', nextStep()) : replaceTemporary(key, hasRoom, nextStep)
-      }
-      await Promise.all(left.map(replace))
+      const aliases = left.filter(({ kind }) => kind === 'alias')
+      const hasListers = aliases.length > 1 && aliases.some(isLastingAlias)
+      await inBatches(left, (key) => {
+        if (isReplaced(key)) return rotate(key, 'unused')
+        if (hasListers && key.kind === 'alias') return rotate(key, 'placeholder')
+        return key.ttlMs === 0 ? rotate(key, 'key') : replaceTemporary(key, hasRoom)
+      })
     }
     throw new Error('its keys keep changing')
   }
 
-  if (!isRepeat && overlapMs > 0 && !hasRoomFor(oldKeys(0).length))
+  const canOverlap = (): boolean =>
+    hasQuota
+      ? overlapsLeft(reader.keyCounts(tenantId)) > 0
+      : hasRoomFor(allKeys().filter((key) => isOld(key, 0)).length)
+  if (!isRepeat && overlapMs > 0 && !canOverlap())
     throw insiError('KEY_LIMIT_REACHED', 'The tenant has too many API keys for an overlap. Delete some, or use none')
-  await rotate(must(first ?? allKeys()[0], 'an active entity has a key'), 'key', 0)
-  const last = stepOf(root, 'last')
+  await proposer.apply(once(root, rotationOf(must(first ?? ownKey(), 'an active entity has a key'), 'key', 'own')))
   try {
-    if (!isRepeated(last, reader)) await rotateOthers()
+    if (!isRepeated(stepOf(root, 'last'), reader)) await rotateOthers()
     // It changes nothing, but marks the request as complete.
-    await proposer.apply(once(last, { type: 'keys.used', timeMs: clock.nowMs(), keyUuids: [] }))
+    await submit('last', { type: 'keys.used', timeMs: clock.nowMs(), keyUuids: [] })
   } catch (error) {
     throw insiError('OUTCOME_UNKNOWN', `Some API keys may not have been replaced (${messageOf(error)}). Try again`)
   }
-  const [current, ...others] = allKeys()
+  const [name, current, others] = [nameNow(), ownKey(), reader.keysOf(tenantId).toArray()]
   if (current === undefined) throw insiError('OUTCOME_UNKNOWN', 'The tenant was deleted or replaced meanwhile')
-  return {
-    name: reader.tenant(tenantId)?.name ?? '',
-    key: codec.make(current),
-    otherKeys: others
-      .filter((key) => created.key.has(key.keyUuid) && !isReplaced(key))
-      .map((key) => ({ name: key.name, key: codec.make(key) })),
-    hasChosenKey: others.some((key) => isCurrentChosen(key) && !created.unused.has(key.keyUuid)),
+  const otherKeys = []
+  for (const key of others) {
+    if (!isMade('key', key) || isReplaced(key)) continue
+    if (otherKeys.push({ name: key.name, key: codec.make(key) }) % TOKENS_PER_TURN === 0) await delay(clock, 0)
   }
+  const hasChosenKey = others.some((key) => isCurrentChosen(key) && !isMade('unused', key))
+  return { name, key: codec.make(current), otherKeys, hasChosenKey }
 }

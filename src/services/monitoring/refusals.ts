@@ -29,6 +29,7 @@ const REASONS = {
   memory: { runbook: 'InsiQuotaReached' },
   events: { runbook: 'InsiQuotaReached' },
   subscribers: { runbook: 'InsiQuotaReached' },
+  keys: { runbook: 'InsiQuotaReached' },
   size: { text: 'they are too large', isProblem: true },
   time: { text: 'they take too long', isProblem: true },
   flush: { text: 'it is protected against flushing', isProblem: true },

@@ -2,8 +2,11 @@
 // so that other work is not blocked. The result is cached for a few seconds.
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
+import { UNLIMITED } from '../../contract/limits.ts'
+import type { UsageAndLimits } from '../../contract/tenant-routes.ts'
+import { keyQuotaOf } from '../../state/apply/api-keys.ts'
 import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
-import type { TenantId } from '../../state/commands/commands.ts'
+import type { TenantId, TenantLimits } from '../../state/commands/commands.ts'
 import type { StateReader, TenantRecord, TenantUsage } from '../../state/state-reader.ts'
 import type { Parts } from '../parts.ts'
 
@@ -14,12 +17,26 @@ const NEAR_QUOTA_RATIO = 0.9
 /** For each resource. */
 const NEAR_QUOTA_NAMES_MAX = 20
 
-const RESOURCES = ['disk', 'memory', 'events', 'subscribers'] as const
+const RESOURCES = ['disk', 'memory', 'events', 'subscribers', 'keys'] as const
 type Resource = (typeof RESOURCES)[number]
 
 export interface TenantUse extends Pick<TenantRecord, 'tenantId' | 'keyUuid' | 'name'>, Omit<TenantUsage, 'evictions'> {
   /** Ratio of usage to limit. Null for unlimited resources. */
   readonly ratios: Readonly<Record<Resource, number | null>>
+}
+
+type Usage = TenantUsage & { readonly apiKeys: number }
+
+const usageOf = (reader: StateReader, tenantId: TenantId, nowMs: number): Usage => ({
+  ...reader.usage(tenantId, nowMs),
+  apiKeys: reader.keyCounts(tenantId).current,
+})
+
+/** As the routes show them. Root has no quota of API keys. */
+export function usageAndLimitsOf(reader: StateReader, tenantId: TenantId, nowMs: number): UsageAndLimits {
+  const limits: TenantLimits = reader.tenant(tenantId)?.limits ?? UNLIMITED
+  const apiKeys = tenantId === ROOT_TENANT_ID ? null : keyQuotaOf(limits)
+  return { usage: usageOf(reader, tenantId, nowMs), limits: { ...limits, apiKeys } }
 }
 
 export class UsageTotalsService {
@@ -50,7 +67,7 @@ export class UsageTotalsService {
   /** The current usage of a tenant. Undefined if it does not exist, or is root. */
   of(tenantId: TenantId): TenantUse | undefined {
     const tenant = tenantId === ROOT_TENANT_ID ? undefined : this.#reader.tenant(tenantId)
-    return tenant === undefined ? undefined : useOf(tenant, this.#reader.usage(tenantId, this.#clock.nowMs()))
+    return tenant === undefined ? undefined : useOf(tenant, usageOf(this.#reader, tenantId, this.#clock.nowMs()))
   }
 
   async #take(): Promise<UsageTotals> {
@@ -60,7 +77,7 @@ export class UsageTotalsService {
     // If tenants are created or deleted in the meantime, the pages can shift, and a tenant may be counted twice or not at all.
     for (let offset = 0; ; offset += USAGE_SAMPLE_TENANTS_PER_TURN) {
       const page = this.#reader.listTenants(offset, USAGE_SAMPLE_TENANTS_PER_TURN)
-      for (const tenant of page) totals.add(tenant, this.#reader.usage(tenant.tenantId, nowMs), this.topCountMax)
+      for (const tenant of page) totals.add(tenant, usageOf(this.#reader, tenant.tenantId, nowMs), this.topCountMax)
       if (page.length < USAGE_SAMPLE_TENANTS_PER_TURN) return totals
       await delay(this.#clock, 0)
     }
@@ -82,11 +99,12 @@ class UsageTotals {
     memory: [],
     events: [],
     subscribers: [],
+    keys: [],
   }
   /** The tenants that use the most bytes, in descending order. Never includes root. */
   readonly top: TenantUse[] = []
 
-  add(tenant: TenantRecord, usage: TenantUsage, topCountMax: number): void {
+  add(tenant: TenantRecord, usage: Usage, topCountMax: number): void {
     if (tenant.status === 'active') this.activeCount += 1
     else if (tenant.status === 'deleting') this.deletingCount += 1
     this.addUsage(usage)
@@ -135,13 +153,14 @@ class UsageTotals {
   }
 }
 
-function useOf({ tenantId, keyUuid, limits, name }: TenantRecord, usage: TenantUsage): TenantUse {
+function useOf({ tenantId, keyUuid, limits, name }: TenantRecord, usage: Usage): TenantUse {
   const { diskBytes, memoryBytes, events, subscribers } = usage
   const ratios = {
     disk: ratioOf(diskBytes, limits.diskBytes),
     memory: ratioOf(memoryBytes, limits.memoryBytes),
     events: ratioOf(events, limits.eventsPerDay),
     subscribers: ratioOf(subscribers, limits.subscribers),
+    keys: ratioOf(usage.apiKeys, keyQuotaOf(limits)),
   }
   return { tenantId, keyUuid, name, diskBytes, memoryBytes, events, subscribers, ratios }
 }
@@ -157,5 +176,5 @@ function ratioOf(used: number, limit: number | null): number | null {
 }
 
 function zeros(): Record<Resource, number> {
-  return { disk: 0, memory: 0, events: 0, subscribers: 0 }
+  return { disk: 0, memory: 0, events: 0, subscribers: 0, keys: 0 }
 }

@@ -70,11 +70,14 @@ export class Creators {
     // An old key can create others that end with it.
     const isOld = ({ createdAtMs, expiresAtMs }: KeyRecord): boolean =>
       replaced === undefined || createdAtMs < replaced.atMs || (expiresAtMs || Infinity) <= replaced.untilMs
-    const endsMs = [tenant.keyUuid, ...tenant.otherKeyUuids]
-      .flatMap((keyUuid) => reader.key(keyUuid) ?? [])
-      .filter((key) => !isChosen(key) && isOld(key))
-      .map(({ expiresAtMs }) => expiresAtMs || Infinity)
-    const endMs = Math.max(...endsMs)
+    const lastingOf = (key: KeyRecord | undefined): number =>
+      key !== undefined && !isChosen(key) && isOld(key) ? key.expiresAtMs || Infinity : 0
+    const isOver = replaced !== undefined && replaced.untilMs <= clock.nowMs()
+    let endMs = lastingOf(reader.key(tenant.keyUuid))
+    for (const key of reader.keysOf(tenant.tenantId)) {
+      if (endMs === Infinity || (isOver && key.createdAtMs >= replaced.atMs)) break
+      endMs = Math.max(endMs, lastingOf(key))
+    }
     if (endMs <= clock.nowMs()) return undefined
     return {
       text: `The admin ${admin} created the tenant ${tenant.name}, and may still have an API key for it`,

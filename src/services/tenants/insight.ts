@@ -12,6 +12,7 @@ import { aliasTokens } from '../access/api-keys.ts'
 import { noteOf } from '../access/tenant-notes.ts'
 import type { TenantNote } from '../access/tenant-notes.ts'
 import type { TokenCodec } from '../access/tokens.ts'
+import { usageAndLimitsOf } from '../monitoring/usage-totals.ts'
 import type { Caller } from '../requests/caller.ts'
 import type { Creators } from './creators.ts'
 
@@ -36,11 +37,11 @@ export function createInsight(
   }
 
   function insightOf(caller: Caller, tenant: TenantRecord, codec: TokenCodec): EntityInsight {
-    const { tenantId, keyUuid, name, scopeUuid, status, limits } = tenant
+    const { tenantId, keyUuid, name, scopeUuid, status } = tenant
     const shown = (token: string): string => (caller.kind === 'root' ? token : token.slice(0, KEY_ID_CHARS))
     return {
       token: shown(secret.issuedToken(codec, { kind: 'entity', keyUuid })),
-      aliases: aliasTokens(secret, codec, tenant, reader).map(shown),
+      aliases: aliasTokens(secret, codec, reader.keysOfKind(tenantId, 'alias')).map(shown),
       name,
       scopeUuid,
       keyUuid,
@@ -53,7 +54,7 @@ export function createInsight(
         cacheDatabases: databasesInBits(tenant.cacheBits),
       }),
       ...(reader.isRevoked(tenantId) && { revoked: true }),
-      usage: { usage: reader.usage(tenantId, clock.nowMs()), limits },
+      usage: usageAndLimitsOf(reader, tenantId, clock.nowMs()),
     }
   }
 

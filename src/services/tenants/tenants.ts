@@ -3,7 +3,6 @@ import { must } from '../../base/assert.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import { isIssued } from '../../contract/key-shapes.ts'
-import { UNLIMITED } from '../../contract/limits.ts'
 import type { Consistency } from '../../contract/route.ts'
 import type { UsageAndLimits } from '../../contract/tenant-routes.ts'
 import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
@@ -13,6 +12,7 @@ import type { ApiKeyParts } from '../access/api-key-parts.ts'
 import { deleteWithReplaced } from '../access/replaced-keys.ts'
 import { parseKeyId, parseToken, tokenDigest } from '../access/tokens.ts'
 import type { TokenContent } from '../access/tokens.ts'
+import { usageAndLimitsOf } from '../monitoring/usage-totals.ts'
 import type { Caller } from '../requests/caller.ts'
 import { ROOT_REQUESTER, isRepeated, newUuid, once } from '../requests/idempotency.ts'
 import type { Requester } from '../requests/idempotency.ts'
@@ -138,10 +138,7 @@ export function createLimits({ clock, authenticator, proposer, reader, readGate,
       : authenticator.resolve(authenticator.tenantKeyOf(token)).tenant.tenantId
   }
 
-  function of(tenantId: TenantId): UsageAndLimits {
-    const limits = reader.tenant(tenantId)?.limits ?? UNLIMITED
-    return { usage: reader.usage(tenantId, clock.nowMs()), limits }
-  }
+  const of = (tenantId: TenantId): UsageAndLimits => usageAndLimitsOf(reader, tenantId, clock.nowMs())
 
   return {
     /** Limits and usage of the caller. An alias gets those of its parent. */

@@ -57,9 +57,19 @@ test('it also ends a predecessor that expires during its overlap', async () => {
 test('keys with the same name stay if they have other rights or have not been replaced', async () => {
   const [keys, others] = [await rotatedTwice(), await rotatedTwice('m1', { keyPrefixes: ['other:'] })]
   const twin = await insi.keys.create('m1', RIGHTS)
-  await expect(insi.keys.delete('m1')).rejects.toThrow('Several API keys have this name')
   await insi.keys.delete(keys[2].id)
   expect(await work(...keys, ...others, twin)).toEqual([false, false, false, true, true, true, true])
+})
+
+test('a name ends all of its keys that the caller may change, and the caller last', async () => {
+  const manager = await insi.keys.create('m1', { ...RIGHTS, permissions: ['write', 'manage'] })
+  const [keys, stronger] = [await rotatedTwice(), await rotatedTwice('m1', { keyPrefixes: ['other:'] })]
+  const twin = await insi.keys.create('m1', RIGHTS)
+  await insi.withKey(manager.key).keys.delete('m1')
+  expect(await work(manager, twin, ...keys)).not.toContain(true)
+  expect(await work(...stronger)).not.toContain(false)
+  await insi.keys.delete('m1')
+  expect(await work(...stronger)).not.toContain(true)
 })
 
 test('a replaced manager that deletes itself ends no newer key', async () => {
@@ -124,7 +134,7 @@ test('a key that keeps being rotated makes the outcome unknown, and a repetition
   expect(await work(later)).toEqual([true])
 })
 
-test('deleting a name spares a key with other rights that gets the name at the same time', async () => {
+test('deleting a name also ends a key with other rights that gets the name at the same time', async () => {
   const old = await insi.keys.create('m1', RIGHTS)
   const { replicator } = node
   const propose = replicator.propose.bind(replicator)
@@ -135,7 +145,7 @@ test('deleting a name spares a key with other rights that gets the name at the s
     return propose(...args)
   }
   await insi.keys.delete('m1')
-  expect(await work(old, ...created)).toEqual([false, true])
+  expect(await work(old, ...created)).toEqual([false, false])
 })
 
 test('a manager can delete itself by its name', async () => {
