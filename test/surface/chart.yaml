@@ -41,6 +41,7 @@ tenants:
         memory?: integer or string or null
         eventsPerDay?: integer or string or null
         subscribers?: integer or string or null
+        apiKeys?: integer or string or null
         dataRequestsPerSecond?: integer or string or null
         eventRequestsPerSecond?: integer or string or null
       cacheDatabases?: array or null of integer

@@ -837,6 +837,7 @@ insi-client:
       - size
       - subscribers
       - time
+      - keys
     cause: string
     limit: string | null
     count: number
@@ -868,6 +869,7 @@ insi-client:
     memoryBytes: number | null
     eventsPerDay: number | null
     subscribers: number | null
+    apiKeys: number | null
     dataRequestsPerSecond: number | null
     eventRequestsPerSecond: number | null
   UsageAndLimits:
@@ -876,6 +878,7 @@ insi-client:
       memoryBytes: number
       events: number
       subscribers: number
+      apiKeys?: number
     limits: as Limits
   CreatedEntity:
     name: string
@@ -905,6 +908,7 @@ insi-client:
         memoryBytes?: number | null
         eventsPerDay?: number | null
         subscribers?: number | null
+        apiKeys?: number | null
         dataRequestsPerSecond?: number | null
         eventRequestsPerSecond?: number | null
     movedFrom?: string | null
@@ -953,6 +957,7 @@ insi-client:
         uploadTypes?: readonly string[] | null
   KeyOptions:
     permissions:
+      ifAbsent?: boolean | null
       keyPrefixes?: readonly string[] | null
       maxUploadBytes?: number | null
       requestsPerSecond?: number | null
@@ -966,6 +971,7 @@ insi-client:
       permissions:
         ReadonlyArray of: as Permission
     keyPrefixes:
+      ifAbsent?: boolean | null
       keyPrefixes?: readonly string[] | null
       maxUploadBytes?: number | null
       requestsPerSecond?: number | null
@@ -978,6 +984,7 @@ insi-client:
       uploadTypes?: readonly string[] | null
       keyPrefixes: readonly string[]
     topics:
+      ifAbsent?: boolean | null
       keyPrefixes?: readonly string[] | null
       maxUploadBytes?: number | null
       requestsPerSecond?: number | null
@@ -1028,6 +1035,7 @@ insi-client:
     id: string
     key: string
   TokenOptions:
+    ifAbsent?: boolean | null
     keyPrefixes?: readonly string[] | null
     maxUploadBytes?: number | null
     spaces?:
@@ -2175,6 +2183,7 @@ insi-client:
       argument 2:
         allow: as KeyRules
         permissions:
+          ifAbsent?: boolean | null
           keyPrefixes?: readonly string[] | null
           maxUploadBytes?: number | null
           requestsPerSecond?: number | null
@@ -2188,6 +2197,7 @@ insi-client:
           permissions:
             ReadonlyArray of: as Permission
         keyPrefixes:
+          ifAbsent?: boolean | null
           keyPrefixes?: readonly string[] | null
           maxUploadBytes?: number | null
           requestsPerSecond?: number | null
@@ -2200,6 +2210,7 @@ insi-client:
           uploadTypes?: readonly string[] | null
           keyPrefixes: readonly string[]
         topics:
+          ifAbsent?: boolean | null
           keyPrefixes?: readonly string[] | null
           maxUploadBytes?: number | null
           requestsPerSecond?: number | null
@@ -2291,6 +2302,7 @@ insi-client:
             memoryBytes: number
             events: number
             subscribers: number
+            apiKeys?: number
           limits: as Limits
           report: as TenantReport
     of:
@@ -2307,6 +2319,7 @@ insi-client:
         memoryBytes?: number | null
         eventsPerDay?: number | null
         subscribers?: number | null
+        apiKeys?: number | null
         dataRequestsPerSecond?: number | null
         eventRequestsPerSecond?: number | null
       argument 3: as CallOptions

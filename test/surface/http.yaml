@@ -1940,11 +1940,13 @@ routes:
         bytes_in_memory: integer
         events_emitted: integer
         subscribers: integer
+        api_keys?: integer
       max_limits:
         bytes_on_disk?: integer
         bytes_in_memory?: integer
         events_emitted?: integer
         subscribers?: integer
+        api_keys?: integer
         rate_per_second_data_limit?: integer
         rate_per_second_event_limit?: integer
       report?:
@@ -2005,6 +2007,7 @@ routes:
               - rate
               - protocol
               - capacity
+              - keys
             cause: string
             limit: string or null
             count: integer
@@ -2150,6 +2153,7 @@ routes:
         bytes_in_memory?: integer or null
         events_emitted?: integer or null
         subscribers?: integer or null
+        api_keys?: integer or null
         rate_per_second_data_limit?: integer or null
         rate_per_second_event_limit?: integer or null
       api_key: string or null
@@ -2375,11 +2379,13 @@ routes:
         bytes_in_memory: integer
         events_emitted: integer
         subscribers: integer
+        api_keys?: integer
       max_limits:
         bytes_on_disk?: integer
         bytes_in_memory?: integer
         events_emitted?: integer
         subscribers?: integer
+        api_keys?: integer
         rate_per_second_data_limit?: integer
         rate_per_second_event_limit?: integer
     errors:
@@ -2401,6 +2407,7 @@ routes:
         bytes_in_memory?: integer or null
         events_emitted?: integer or null
         subscribers?: integer or null
+        api_keys?: integer or null
         rate_per_second_data_limit?: integer or null
         rate_per_second_event_limit?: integer or null
     Idempotency-Key: accepted
@@ -2461,11 +2468,13 @@ routes:
             bytes_in_memory: integer
             events_emitted: integer
             subscribers: integer
+            api_keys?: integer
           max_limits:
             bytes_on_disk?: integer
             bytes_in_memory?: integer
             events_emitted?: integer
             subscribers?: integer
+            api_keys?: integer
     errors:
       - API_KEY_NOT_FOUND
       - KEY_IS_ALIAS
@@ -2523,11 +2532,13 @@ routes:
                 bytes_in_memory: integer
                 events_emitted: integer
                 subscribers: integer
+                api_keys?: integer
               max_limits:
                 bytes_on_disk?: integer
                 bytes_in_memory?: integer
                 events_emitted?: integer
                 subscribers?: integer
+                api_keys?: integer
       next_offset: integer or null
   admin.insight.entityByAlias:
     path: /db/api/v1/admin/insight/entity_by_alias
@@ -2577,11 +2588,13 @@ routes:
             bytes_in_memory: integer
             events_emitted: integer
             subscribers: integer
+            api_keys?: integer
           max_limits:
             bytes_on_disk?: integer
             bytes_in_memory?: integer
             events_emitted?: integer
             subscribers?: integer
+            api_keys?: integer
     errors:
       - ALIAS_NOT_FOUND
   admin.metrics.ops:
@@ -2699,6 +2712,7 @@ routes:
           upload_types?: array of string or null
       requests_per_second: integer
       ttl_ms: integer
+      if_absent: boolean
     Idempotency-Key: accepted
     status: '200'
     response:
@@ -2707,6 +2721,7 @@ routes:
     errors:
       - INVALID_NAME
       - KEY_LIMIT_REACHED
+      - KEY_NAME_TAKEN
   key.list:
     path: /db/api/v1/keys/list
     methods:
@@ -2716,6 +2731,10 @@ routes:
     API key: any
     permissions: manage
     required fields: nothing
+    fields:
+      search: string
+      after: string
+      limit: integer
     status: '200'
     response:
       keys:
@@ -2742,6 +2761,7 @@ routes:
           created_at: string
           expires_at: string or null
           last_used_at: string or null
+      next?: string or null
   key.own:
     path: /db/api/v1/keys/own
     methods:

@@ -48,7 +48,7 @@ groups:
           description: Once it has expired, all requests from clients that verify certificates fail. Renew it now. The nodes use the new one without a restart.
           runbook: docs/runbooks/InsiCertExpiresToday.md
       - alert: InsiQuotaReached
-        expr: sum by (cluster, tenant, reason) (rate(insi_refusals_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",reason=~"disk|memory|events|subscribers"}[2m])) > 0
+        expr: sum by (cluster, tenant, reason) (rate(insi_refusals_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",reason=~"disk|memory|events|subscribers|keys"}[2m])) > 0
         for: 3m
         labels:
           severity: critical
