@@ -334,6 +334,8 @@ export const BLOB_FETCH_RETRY_MS = 2_000
 
 /** A transfer ends if nothing arrives for this long. */
 export const BLOB_SILENCE_MS_MAX = 60_000
+/** A download ends after this long without progress. That only shows in steps of the send buffer, which takes a slow link minutes to drain. */
+export const DOWNLOAD_STALL_MS_MAX = 30 * 60_000
 
 /** How long nodes keep content that does not belong to a blob yet. A command that needs it must be applied by then. */
 export const BLOB_COMMIT_MS_MAX = 60_000

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../base/clock.ts'
 import { ERRORS } from '../contract/errors.ts'
 import type { ErrorCode } from '../contract/errors.ts'
-import { HEADER_BYTES_MAX, PIPELINED_REQUESTS_MAX } from '../contract/limits.ts'
+import { DOWNLOAD_STALL_MS_MAX, HEADER_BYTES_MAX, PIPELINED_REQUESTS_MAX } from '../contract/limits.ts'
 import type { Owner } from '../services/admission/memory/byte-budget.ts'
 import { HEAP_SHARES } from '../services/admission/memory/client-memory.ts'
 import type { LimitKey } from '../services/monitoring/limit-list.ts'
@@ -36,6 +36,12 @@ const probeCounts = new WeakMap<ServerResponse, number>()
 /** Call this if the work for a response should end when its client leaves. */
 export const probeClientOf = (response: ServerResponse): void =>
   void probeCounts.set(response, probeCounts.get(response) ?? 0)
+
+const downloads = new WeakMap<ServerResponse, () => boolean>()
+
+/** Gives the client much longer to read a file. It gets no more time once `mayContinue` is false. */
+export const allowSlowDownload = (response: ServerResponse, mayContinue: () => boolean): void =>
+  void downloads.set(response, mayContinue)
 
 interface Held {
   /** Bytes that the socket had received when its latest request ended. */
@@ -186,6 +192,19 @@ export class ConnectionGuard {
     return idle.toSorted(([, one], [, other]) => one.sinceMs - other.sinceMs).map(([socket]) => socket)
   }
 
+  /**
+   * Closes up to `count` downloads for which any other response would have timed out, because their connections are needed. They are those
+   * of the tenant that has the most.
+   */
+  closeStalledDownloads(count: number): void {
+    const latestMs = this.#clock.monotonicMs() - this.#answerTimeoutMs
+    const stalled = [...this.#sockets].filter(([socket, held]) => held.unreadSinceMs <= latestMs && !socket.destroyed)
+    const byTenant = Map.groupBy(stalled, ([socket]) => ownersOfSockets.get(socket)?.tenantId)
+    const [most = []] = [...byTenant.values()].toSorted((one, other) => other.length - one.length)
+    most.sort(([, one], [, other]) => one.unreadSinceMs - other.unreadSinceMs)
+    for (const [socket] of most.slice(0, count)) this.#close(socket, 'connections')
+  }
+
   /** Sets `Connection: close` on each connection's last pending response, unless the headers were already sent. */
   closeAfterResponses(): void {
     for (const { underWay } of this.#sockets.values()) {
@@ -213,11 +232,19 @@ export class ConnectionGuard {
       if (socket.writableLength === 0 || sentBytes !== held.sentBytes) {
         held.sentBytes = sentBytes
         held.unreadSinceMs = nowMs
-      } else if (nowMs - held.unreadSinceMs >= this.#answerTimeoutMs) {
-        this.#note(socket, 'unreadTime')
-        socket.destroy()
+        continue
       }
+      const [first] = held.underWay
+      const mayContinue = first && downloads.get(first)
+      const timeoutMs = Math.max(this.#answerTimeoutMs, mayContinue ? DOWNLOAD_STALL_MS_MAX : 0)
+      if (mayContinue?.() === false) socket.destroy()
+      else if (nowMs - held.unreadSinceMs >= timeoutMs) this.#close(socket, mayContinue ? 'downloadTime' : 'unreadTime')
     }
+  }
+
+  #close(socket: Socket, limit: LimitKey): void {
+    this.#note(socket, limit)
+    socket.destroy()
   }
 
   /**

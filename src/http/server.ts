@@ -163,7 +163,7 @@ export class HttpServer {
     })
   }
 
-  /** Closes idle connections to make room for other clients, starting with those that have never sent a request. */
+  /** Closes idle connections to make room for other clients, starting with those that have never sent a request. Stalled downloads come last. */
   #makeRoom(): void {
     const excessCount = Math.ceil(this.#sockets.size - this.#options.capacity.countMax * CROWDED_SHARE)
     if (excessCount <= 0) return
@@ -171,7 +171,10 @@ export class HttpServer {
     const silent = [...this.#silent.values()].flatMap(({ socket, sinceMs }) => (sinceMs <= latestMs ? socket : []))
     for (const socket of silent.slice(0, excessCount)) socket.destroy()
     if (silent.length >= excessCount) return
-    for (const socket of this.#guard.idleSince(latestMs).slice(0, excessCount - silent.length)) socket.destroy()
+    const idle = this.#guard.idleSince(latestMs)
+    for (const socket of idle.slice(0, excessCount - silent.length)) socket.destroy()
+    const missingCount = excessCount - silent.length - idle.length
+    if (missingCount > 0) this.#guard.closeStalledDownloads(missingCount)
   }
 
   /** A new connection may have a request on its way. If the node closed it, the client could not tell whether that was applied. */

@@ -24,6 +24,7 @@ import {
 import { ContentCheck, checksumsIn, mismatch, unchecked } from '../blobs/checksums.ts'
 import { cacheHeaders, headersToKeep, presentationHeaders } from '../blobs/served-headers.ts'
 import { readForm } from '../blobs/upload-form.ts'
+import { allowSlowDownload } from '../connection-guard.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { booleanField, consistencyOf, keyBytes, keyField, textField } from '../field-types.ts'
 import { requireKnownFields } from '../honored-fields.ts'
@@ -393,6 +394,7 @@ async function download(ctx: RequestContext, deps: HttpDeps): Promise<void> {
     return
   }
   const isSent = await blobs.read(callerOf(ctx), blob, { start, end }, async (chunks) => {
+    allowSlowDownload(ctx.res, () => blobs.mayKeepReading(callerOf(ctx)))
     ctx.res.writeHead(status, headers)
     // If the content ends early, breaking the connection is the only way to tell the client.
     await pipeline(chunks, ctx.res).catch((error: unknown) => {

@@ -177,12 +177,15 @@ export class BlobService {
   }
 
   /** A download can take hours. It must end when its API key or account is removed, but not when the token in its link expires. */
+  mayKeepReading({ account, kind, presentedKeyUuid }: Caller): boolean {
+    return (
+      account?.hasEnded !== true && (kind === 'root' || this.#deps.reader.usableKey(presentedKeyUuid) !== undefined)
+    )
+  }
+
   async *#whileKeyExists(caller: Caller, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-    const { account, kind, presentedKeyUuid } = caller
     for await (const chunk of chunks) {
-      if (kind !== 'root' && this.#deps.reader.usableKey(presentedKeyUuid) === undefined)
-        throw insiError('AUTHENTICATION_FAILED')
-      if (account?.hasEnded === true) throw insiError('AUTHENTICATION_FAILED')
+      if (!this.mayKeepReading(caller)) throw insiError('AUTHENTICATION_FAILED')
       yield chunk
     }
   }

@@ -535,6 +535,13 @@ export const LIMITS = {
     remedy: { option: 'limits.answerTimeout' },
     effect: 'The connection is closed',
   },
+  downloadTime: {
+    reason: 'capacity',
+    name: 'time limit for a download without progress',
+    size: ({ config }) => seconds(Math.max(FIXED.DOWNLOAD_STALL_MS_MAX, config.limits.answerTimeoutMs)),
+    remedy: 'none',
+    effect: 'The connection is closed',
+  },
   pipeline: {
     reason: 'capacity',
     name: 'limit on the HTTP requests in progress on a connection',
