@@ -64,7 +64,6 @@ export function connectionDepsOf(deps: RedisDeps, { jobs, questions }: RedisServ
     startedMs: deps.clock.monotonicMs(),
     nextId: () => (lastId += 1),
   }
-  questions.subscriptionsOf = (tenantId) => Array.from(all.tenants.connectionsOf(tenantId), (one) => one.subscriptions)
   answerAboutClients(all)
   return all
 }

@@ -9,6 +9,7 @@ import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
 import { builtRelease } from '../support/released-source.ts'
+import { RedisClient } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectCollections, storeCollections } from '../support/large-collections.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
@@ -50,6 +51,18 @@ async function expectJobsRun(cluster: ProcessCluster, key: string): Promise<void
       expect(await client.send('EVAL', 'return redis.call("RPOP", KEYS[1])', 1, key)).toBe('b')
     }
   }
+}
+
+/** Each node counts the subscribers of all nodes, whichever releases they run. */
+async function expectSubscribersCounted(cluster: ProcessCluster, channel: string): Promise<void> {
+  const open = (nodeId: string) => RedisClient.open(cluster.node(nodeId).redisPort, cluster.rootKey)
+  const clients = await Promise.all(cluster.nodeIds.map(open))
+  for (const client of clients) await untilKnown(() => client.send('SUBSCRIBE', channel))
+  for (const nodeId of cluster.nodeIds) {
+    const count = async () => ((await cluster.redis(nodeId).send('PUBSUB', 'NUMSUB', channel)) as unknown[])[1]
+    await eventually(`${nodeId} counts all`, async () => (await count()) === 3 || undefined)
+  }
+  for (const client of clients) client.close()
 }
 
 /** No node may ignore what needs the newest commands, whichever releases it and its leader run. */
@@ -110,6 +123,7 @@ test('no acknowledged write is lost, and all nodes keep the same state', async (
       await moreWrites()
       await untilKnown((attempt) => expectJobsRun(cluster, `${attempt} before ${nodeId}`))
       await expectNewFieldsRefused(cluster)
+      await expectSubscribersCounted(cluster, nodeId)
       if (nodeId !== 'node0') {
         const commands = [['MULTI'], ['HSET', 'timed', 'a', 1], setField, ['EXEC'], ['EXISTS', 'timed']]
         const replies = await untilKnown(() => cluster.redis('node0').sendAll(commands))

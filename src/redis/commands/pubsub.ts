@@ -158,9 +158,11 @@ async function replyCounts(
   kind: SubscriptionKind,
   args: readonly Buffer[],
 ): Promise<void> {
-  const { out, slicer } = connection
-  const { channels } = await countsOf(connection)
+  const { caller, deps, out, slicer } = connection
   const names = args.slice(2)
+  const topics = new Set<string>()
+  await slicer.each(names, (name) => topics.add(knownAs(kind, name)))
+  const channels = await deps.questions.subscriberCounts(caller.tenantId, topics)
   out.array(names.length * 2)
   await slicer.each(names, (name) => {
     const topic = knownAs(kind, name)

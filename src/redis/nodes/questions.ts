@@ -34,18 +34,14 @@ const ANSWER_BYTES_MAX = PEER_MESSAGE_SIZE_BYTES_MAX - 1024
 const CURSOR_BYTES = 6
 /** A node that has restarted learns it after this time. */
 const ANNOUNCE_MS = 2_000
+/** Names of channels share their connection with the log. This limits those of a tenant that are under way, and how many questions are. */
+const NAMES_CHARS_MAX = 256 * 1024
+const QUESTION_CHARS = 1024
 
-/** How many connections have subscribed to each channel, and how many different patterns they have. */
+/** How many subscribers each channel has over any protocol, and how many different patterns they have. */
 export interface ChannelCounts {
   readonly channels: Map<string, number>
   readonly patternCount: number
-}
-
-/** The names of one connection. */
-interface Subscribed {
-  readonly channels: ReadonlyMap<string, unknown>
-  readonly shards: ReadonlyMap<string, unknown>
-  readonly patterns: ReadonlyMap<string, unknown>
 }
 
 const TENANT_ID = named('entityId', integer())
@@ -73,6 +69,8 @@ const QUESTIONS = {
   },
   script: { asked: object({ script: string(), tenantId: TENANT_ID }), answer: string() },
   forgetScriptsOf: { asked: object({ forgetScriptsOf: named('forgetScriptsOf', integer()) }), answer: anything },
+  // How many subscribers each of the topics in `details` has.
+  subscribers: about(listOf(count())),
   threads: about(anything),
   sentinel: about(
     object({ id: string(), host: string(), port: integer(), master: nullable(string()), partners: listOf(string()) }),
@@ -106,7 +104,7 @@ function questionOf<Of extends Name>(name: Of, asked: Asked<Of>, waitMs = ANSWER
   return { request: { type: 'redis', json } as const, shape: shapes.answer as Shape<AnswerTo<Of>>, waitMs }
 }
 
-type QuestionsDeps = Pick<RedisDeps, 'clock' | 'random' | 'replicator'>
+type QuestionsDeps = Pick<RedisDeps, 'clock' | 'random' | 'replicator' | 'services'>
 
 export class ClusterQuestions {
   /** Clients rely on the scripts from SCRIPT LOAD, so those from EVAL have their own room. */
@@ -116,13 +114,15 @@ export class ClusterQuestions {
   readonly #channel: PeerChannel
   readonly #slicer = new TimeSlicer(() => new Promise((resolve) => this.#channel.schedule(resolve)))
   readonly cursors = new Cursors()
-  /** Replaced once the node can have connections. */
-  subscriptionsOf = (_tenantId: TenantId): readonly Subscribed[] => []
   /** By the name of a question. They return JSON. */
   readonly #answerers = new Map<string, (sent: unknown) => Promise<string>>()
   #announcedMs = -Infinity
   /** For questions whose answers contain all channels or connections of a tenant. */
   readonly longAnswers = new KeyedSemaphore({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
+  readonly #askedNames = new KeyedSemaphore({
+    runningMax: NAMES_CHARS_MAX,
+    waitingMax: WAITING_REQUESTS_PER_TENANT_MAX,
+  })
 
   constructor(deps: QuestionsDeps) {
     this.#deps = deps
@@ -138,6 +138,11 @@ export class ClusterQuestions {
     })
     this.#answerers.set('channelsOf', (sent) =>
       this.#ownChannelsJson(QUESTIONS.channelsOf.asked.fromWire(sent).channelsOf),
+    )
+    this.answer('subscribers', ({ details, tenantId }) =>
+      listOf(string())
+        .fromWire(details)
+        .map((topic) => deps.services.events.hub.exactCountOf(tenantId, topic)),
     )
     this.answer('script', ({ tenantId, script }) => this.knownScriptOf(tenantId, script)?.toString('base64'))
     this.answer('forgetScriptsOf', ({ forgetScriptsOf }) => this.#forgetOwnScripts(forgetScriptsOf))
@@ -237,6 +242,23 @@ export class ClusterQuestions {
     return this.longAnswers.run(tenantId, () => this.#channelCounts(tenantId))
   }
 
+  /** The same for some channels. The cost does not depend on the others, unless there are too many names to send. */
+  async subscriberCounts(tenantId: TenantId, topics: ReadonlySet<string>): Promise<ReadonlyMap<string, number>> {
+    if (topics.size === 0) return new Map()
+    const countAll = async () => (await this.channelCounts(tenantId)).channels
+    const names = [...topics]
+    const charCount = names.reduce((sum, { length }) => sum + length + 1, QUESTION_CHARS)
+    if (charCount > NAMES_CHARS_MAX) return countAll()
+    const ask = () => this.answersOfOthers('subscribers', { tenantId, details: names })
+    const answers = await this.#askedNames.run(tenantId, ask, charCount)
+    // A node of 0.8.0 does not know the question.
+    if (answers.some(({ length }) => length !== names.length)) return countAll()
+    const { hub } = this.#deps.services.events
+    const totalOf = (topic: string, at: number): number =>
+      answers.reduce((sum, counts) => sum + (counts[at] ?? 0), hub.exactCountOf(tenantId, topic))
+    return new Map(names.map((topic, at) => [topic, totalOf(topic, at)]))
+  }
+
   /** Of the scripts that this node knows. */
   scriptUsageOf(tenantId: TenantId): ReturnType<LoadedScripts['usageOf']> {
     const loaded = this.#loaded.usageOf(tenantId)
@@ -260,11 +282,13 @@ export class ClusterQuestions {
   async #ownChannels(tenantId: TenantId) {
     const channels = new Map<string, number>()
     const patterns = new Set<string>()
-    for (const one of this.subscriptionsOf(tenantId)) {
-      await this.#slicer.each(one.patterns.keys(), (name) => patterns.add(name))
-      for (const names of [one.channels, one.shards])
-        await this.#slicer.each(names.keys(), (name) => channels.set(name, (channels.get(name) ?? 0) + 1))
-    }
+    const { hub } = this.#deps.services.events
+    await this.#slicer.each(hub.patternsOf(tenantId), (name) => patterns.add(name))
+    await this.#slicer.each(hub.exactTopicsOf(tenantId), (name) => {
+      const subscriberCount = hub.exactCountOf(tenantId, name)
+      // The last one may have left during a pause.
+      if (subscriberCount > 0) channels.set(name, subscriberCount)
+    })
     return { channels, patterns }
   }
 

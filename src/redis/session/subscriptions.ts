@@ -164,6 +164,7 @@ export class Subscriptions {
       wants: ({ event }) =>
         (heads = event !== null && this.mayGet(event.topic) ? this.headsOf(event.topic) : []).length > 0,
       messageCount: (topic, effort) => this.#messageCount(topic, effort),
+      patterns: () => this.patterns.keys(),
       // The connection's outbox takes over at once, so each frame is sent right after wants().
       send: (frame, onSent) => {
         this.#send(frame, heads)

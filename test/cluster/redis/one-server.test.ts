@@ -1,5 +1,6 @@
 // To Redis clients, three nodes look like one server: notifications, invalidations and lists of clients reach across them.
 import { connect as connectClient } from '../../../src/client/index.ts'
+import { openSocket } from '../../support/connections/event-client.ts'
 import { RedisClient } from '../../support/connections/redis-client.ts'
 import type { Reply } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -79,6 +80,20 @@ test('INFO counts an expired key and a channel once, whichever node is asked', a
     const isCounted = async () => /expired_keys:3\r[^]*pubsub_channels:1\r/.test((await asking.line('INFO')) as string)
     await eventually(`${id} has counted them`, async () => (await isCounted()) || undefined)
   }
+})
+
+test('PUBSUB counts the WebSockets of all nodes, for few names and for many', async () => {
+  const path = '/db/api/v1/events/subscribe?topic=m1&topic=m.*'
+  const options = { headers: { Authorization: key } }
+  const sockets = await Promise.all(['node1', 'node2'].map((id) => openSocket(cluster.publicUrl(id) + path, options)))
+  const asking = await connect('node0')
+  expect(await asking.line('INFO stats')).toContain('pubsub_channels:1\r\npubsub_patterns:1\r\n')
+  await connect('node0', 'SUBSCRIBE m1')
+  expect(await asking.line('PUBSUB NUMSUB m1 m2 m1')).toEqual(['m1', 3, 'm2', 0, 'm1', 3])
+  const long = Array.from({ length: 300 }, (_, at) => String(at).padEnd(1_000, 'x'))
+  expect(await asking.send('PUBSUB', 'NUMSUB', 'm1', ...long)).toEqual(['m1', 3, ...long.flatMap((name) => [name, 0])])
+  expect([await asking.line('PUBSUB CHANNELS'), await asking.line('PUBSUB NUMPAT')]).toEqual([['m1'], 1])
+  await Promise.all(sockets.map((socket) => socket.close()))
 })
 
 test('CLIENT, INFO and PUBSUB cover all nodes, but no other tenant', async () => {

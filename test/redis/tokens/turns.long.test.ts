@@ -117,7 +117,7 @@ test('one command subscribes to 100,000 channels, and no message comes between i
 
 test('commands without arguments take turns if there are many channels', async () => {
   await exchange(['HELLO', '3'], ['SUBSCRIBE', ...times(20_000, String)])
-  for (const line of ['PUBSUB CHANNELS', 'PUBSUB NUMSUB', 'PUBSUB NUMPAT', 'UNSUBSCRIBE']) {
+  for (const line of ['PUBSUB CHANNELS', 'PUBSUB NUMPAT', 'UNSUBSCRIBE']) {
     await exchange(line.split(' '))
 
     expect(turns.length).toBeGreaterThan(8)

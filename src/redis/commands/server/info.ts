@@ -101,7 +101,8 @@ async function keyspaceOf({ deps, tenant }: RedisConnection, caller: Caller): Pr
 
 /** A channel counts once, even if it has subscribers on several nodes. */
 async function channelsOf({ deps, tenant }: RedisConnection, { tenantId }: Caller, figures: Figures): Promise<Facts> {
-  if (figures['pubsub_clients'] === 0) return { pubsub_channels: 0, pubsub_patterns: 0, pubsubshard_channels: 0 }
+  if (!figures['pubsub_clients'] && !figures['all_clients_subscribed'])
+    return { pubsub_channels: 0, pubsub_patterns: 0, pubsubshard_channels: 0 }
   return tenant.recentCount(deps.clock, 'channels', async () => {
     const { channels, patternCount } = await deps.questions.channelCounts(tenantId)
     const shardCount = channels.keys().reduce((sum, topic) => sum + Number(isSharded(topic)), 0)

@@ -140,6 +140,25 @@ export class EventHub {
     return this.#tenants.get(tenantId)?.clues.countOf(clue) ?? 0
   }
 
+  /** Whatever their protocol. */
+  subscriberCountOf(tenantId: TenantId): number {
+    return this.#tenants.get(tenantId)?.all.size ?? 0
+  }
+
+  /** The subscribers of exactly this topic, including those that are catching up. */
+  exactCountOf(tenantId: TenantId, topic: string): number {
+    return this.#tenants.get(tenantId)?.index.exactCountOf(topic) ?? 0
+  }
+
+  exactTopicsOf(tenantId: TenantId): Iterable<string> {
+    return this.#tenants.get(tenantId)?.index.exactTopics() ?? []
+  }
+
+  /** A pattern appears once for each of its subscribers. */
+  *patternsOf(tenantId: TenantId): Iterable<string> {
+    for (const subscriber of this.#tenants.get(tenantId)?.all ?? []) yield* subscriber.patterns()
+  }
+
   /** How many messages the subscribers of this node receive for an event with this topic. Once `effort` is used up, it is an estimate. */
   countFor(tenantId: TenantId, topic: string, effort: { left: number }): number {
     const tenant = this.#tenants.get(tenantId)

@@ -26,6 +26,8 @@ export interface EventSink extends FrameSink {
   wants?(frame: EventFrame): boolean
   /** How many messages the client receives for an event that the filters match. By default, one. Finding out uses up `effort`. */
   messageCount?(topic: string, effort: { left: number }): number
+  /** The patterns that the client has subscribed to. By default, those among the filters. */
+  patterns?(): Iterable<string>
 }
 
 interface AttachedStream {
@@ -120,6 +122,11 @@ export class EventSubscriber {
   /** See EventSink. */
   messageCount(topic: string, effort: { left: number }): number {
     return this.#takes(topic) ? (this.#sink.messageCount?.(topic, effort) ?? 1) : 0
+  }
+
+  /** See EventSink. */
+  patterns(): Iterable<string> {
+    return this.#sink.patterns?.() ?? this.request.filters.filter(({ pattern }) => pattern).map(({ topic }) => topic)
   }
 
   /** Delivers a live event with a matching topic. */

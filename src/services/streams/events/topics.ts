@@ -115,6 +115,15 @@ export class TopicIndex<Item> {
     }
   }
 
+  /** The topics that were added without a pattern. */
+  exactTopics(): Iterable<string> {
+    return this.#exact.keys()
+  }
+
+  exactCountOf(topic: string): number {
+    return this.#exact.get(topic)?.size ?? 0
+  }
+
   /** All items whose topic or pattern matches. An item that was added several times can be returned more than once. */
   match(topic: string): Item[] {
     const found = [...(this.#exact.get(topic) ?? [])]
