@@ -1,7 +1,7 @@
 // Runs Redis commands over HTTP.
 import { LONE_SELECT_REPLY, REDIS } from '../contract/redis-routes.ts'
 import { base64Of, bytesOf } from './bytes.ts'
-import { ClientError, isErrorReply, requireFinite } from './errors.ts'
+import { ClientError, isErrorReply, requireArgument, requireFinite } from './errors.ts'
 import { isUnsafeInteger } from './exact-json.ts'
 import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
@@ -22,6 +22,11 @@ export interface RedisOptions extends CallOptions {
   readonly db?: number | undefined
   /** Runs the commands as a transaction. */
   readonly atomic?: boolean | undefined
+  /**
+   * Sends an idempotency key, so that the call is retried like other writes, and takes effect only once. For one command or a transaction, on
+   * durable databases.
+   */
+  readonly idempotent?: boolean | undefined
   /** Returns all strings as bytes. */
   readonly as?: 'bytes' | undefined
 }
@@ -41,12 +46,17 @@ export async function runRedis(
   commands: readonly RedisCommand[],
   options: RedisOptions,
 ): Promise<(RedisReply | ClientError)[]> {
-  const { as, atomic, db, ...others } = checked(options, 'as', 'atomic', 'db')
+  const { as, atomic, db, idempotent, ...others } = checked(options, 'as', 'atomic', 'db', 'idempotent')
+  requireArgument(
+    idempotent !== true || atomic === true || commands.length < 2,
+    'several commands can only be idempotent with atomic: true',
+  )
   if (commands.length === 0) return []
   const all = db === undefined ? commands : [['SELECT', db], ...commands]
   const words = all.map(wordsOf)
-  const route = atomic === true ? REDIS.transaction : REDIS.pipeline
   const isRead = commands.every(onlyReads)
+  const isIdempotent = idempotent === true && !isRead
+  const route = atomic === true || isIdempotent ? REDIS.transaction : REDIS.pipeline
   const replyOf = (json: unknown): RedisReply | ClientError => {
     if (Array.isArray(json)) return json.map(replyOf) as RedisReply
     if (typeof json === 'string' && as === 'bytes') return bytesOf({ value: json })
@@ -59,7 +69,7 @@ export async function runRedis(
   const onAnswer = (request: Authorized): void => void (sent = request)
   const run = async (): Promise<(RedisReply | ClientError)[]> => {
     const replies = replyOf(
-      await http.ask(route, {}, { ...others, isRead, onAnswer, body: JSON.stringify(words) }),
+      await http.ask(route, {}, { ...others, isIdempotent, isRead, onAnswer, body: JSON.stringify(words) }),
     ) as RedisReply[]
     const selected = db === undefined ? null : replies.shift()
     if (selected instanceof Error) throw selected

@@ -6,10 +6,9 @@ import { anything } from './shape.ts'
 const GROUP = { listener: 'public', auth: 'any', keyLimiter: 'none', addressLimiter: 'values', needs: [] } as const
 const COMMANDS = {
   commands: true,
-  unreplicated: true,
   unaudited: 'Commands are recorded like those of Redis clients.',
   output: anything,
-  errors: ['INVALID_JSON', 'INVALID_FIELD', 'BODY_TOO_LARGE', 'COMMAND_FAILED'],
+  errors: ['INVALID_JSON', 'INVALID_FIELD', 'BODY_TOO_LARGE', 'COMMAND_FAILED', 'IDEMPOTENCY_KEY_UNSUPPORTED'],
 } as const
 
 export const REDIS = {
@@ -23,6 +22,7 @@ export const REDIS = {
     ...COMMANDS,
     name: 'redis.pipeline',
     path: '/pipeline',
+    unreplicated: true,
     meaning: 'Runs an array of Redis commands in order. If one fails, the others still run.',
   }),
   transaction: route('write', GROUP, {

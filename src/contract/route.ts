@@ -87,7 +87,7 @@ export interface Route extends Input {
   readonly space?: GrantSpace
   /** It ends after one commit or read barrier, so the service level times it. Other routes depend on the client, or on the amount of data. */
   readonly brief?: true
-  /** The write does not go through the replicated state, so it cannot honor an Idempotency-Key. */
+  /** The write is not one change of the replicated state, so it cannot honor an Idempotency-Key. */
   readonly unreplicated?: true
   /** Repeating the request has no further effect, so it accepts any Idempotency-Key without remembering it. */
   readonly repeatable?: true

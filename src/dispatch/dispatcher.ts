@@ -34,7 +34,7 @@ import { untilCostlyRead } from './joined-reads.ts'
 import { readLocally } from './local-read.ts'
 import { Meter } from './meter.ts'
 import { Regrouping } from './regrouping.ts'
-import { REPLY_BYTES_AT_ONCE, contextOf, onlyReads, prepare, requireDatabase } from './request.ts'
+import { REPLY_BYTES_AT_ONCE, contextOf, isIdempotent, onlyReads, prepare, requireDatabase } from './request.ts'
 import type { DispatchContext, Reply, Request } from './request.ts'
 import { storedListsOf } from './stored-lists.ts'
 import { track } from './tracking.ts'
@@ -311,7 +311,7 @@ export class Dispatcher implements Dispatching {
     // The time that a client has blocked is not latency.
     if (wait !== null) return runBlocking(dispatchContext, first, wait, () => this.#meter.onWake())
     if (group.every(onlyReads)) return this.#meter.traced(() => readLocally(dispatchContext, group))
-    if (!group.every(isDirect)) return this.#runJobs(dispatchContext, group)
+    if (!group.every(isDirect) || isIdempotent(this.#connection)) return this.#runJobs(dispatchContext, group)
     return this.#meter
       .traced(() => writeDirectly(dispatchContext, group))
       .then((isDone) => (isDone ? undefined : runJobs(dispatchContext, group)))
@@ -391,6 +391,8 @@ export class Dispatcher implements Dispatching {
   #refuse(args: Args, error: unknown): void {
     const connection = this.#connection
     const [name, number] = args
+    // As for other writes with an idempotency key, the status says whether to retry.
+    if (error instanceof InsiError && isIdempotent(connection) && !connection.isInReply) connection.destroy(error)
     // ioredis 5 repeats a SUBSCRIBE that got no reply, but does not catch its error.
     if (isSubscribing(args) && connection.isLoggedIn && mayBeIoredis(connection, error) && this.#turnAway(error))
       return connection.quit()

@@ -20,7 +20,7 @@ import { isDirect, writeTogether } from './direct-write.ts'
 import { noteMiss, readEarly } from './early-reads.ts'
 import { jobOf, partOrErrorOf, reportOf, withReceivers } from './job.ts'
 import { readAll, readInThread } from './local-read.ts'
-import { answerWith, contextOf, isLong, operationsOf, prepare } from './request.ts'
+import { answerWith, contextOf, isIdempotent, isLong, operationsOf, prepare } from './request.ts'
 import type { DispatchContext, Request } from './request.ts'
 
 /** Others get a turn after this many replies. */
@@ -114,7 +114,8 @@ export async function runTransaction(
   if (watched.length > 0 && (await transaction.hasNewKeys(caller))) return out.nullArray()
   if (!requests.every(isDirect)) return runAsJob(context, requests, runOwn, onFailed)
   const operations = operationsOf(requests)
-  if (operations.length > BRIEF_KEYS_MAX) return runAsJob(context, requests, runOwn, onFailed)
+  if (operations.length > BRIEF_KEYS_MAX || (isIdempotent(connection) && !operations.every(isRead)))
+    return runAsJob(context, requests, runOwn, onFailed)
   const outcome =
     watched.length === 0 && operations.every(isRead)
       ? await deps.services.transactions.read(caller, operations, (read) => ({
@@ -131,6 +132,9 @@ export async function runTransaction(
 async function runAsJob(...[context, requests, runOwn, onFailed]: Parameters<typeof runTransaction>): Promise<void> {
   const { deps, out, transaction } = context.connection
   const parts = await partsOf(context, requests)
+  const hasKey = isIdempotent(context.connection)
+  // Each attempt must send the same commands, or the remembered replies would not fit.
+  if (hasKey) for (const part of parts) if (part instanceof Error && isRefusal(part)) throw part
   const sent = parts.filter((part): part is JobPart => part !== null && !(part instanceof Error))
   // HELLO changes the version of the replies after it, and only RESP3 can be converted to the other one.
   const isUpgrading = requests.some((one) => one.command.name === 'HELLO' && word(one.args[1]) === '3')
@@ -160,6 +164,7 @@ async function runAsJob(...[context, requests, runOwn, onFailed]: Parameters<typ
   // A single node stores no replies.
   const mayReadEarly =
     !isLocal &&
+    !hasKey &&
     transaction.watched.length === 0 &&
     sent.length === requests.length &&
     deps.replicator.channel.memberCount > 1

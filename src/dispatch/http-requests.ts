@@ -40,12 +40,23 @@ export async function runRequest(
   request: TicketedRequest,
   begin?: (connection: RedisConnection) => void,
 ): Promise<void> {
-  for (const args of request.commands as readonly (readonly Buffer[])[]) requireBrief(args, request.isTransaction)
+  for (const args of request.commands as readonly (readonly Buffer[])[]) {
+    requireBrief(args, request.isTransaction)
+    if (request.idempotency !== undefined) requireRepeatable(args)
+  }
   await new RequestClient(request, deps).run(begin)
 }
 
 export const worksOverHttp = (name: string): boolean =>
   COMMANDS.has(name) && !hasFlag(COMMANDS.get(name), 'not-over-http')
+
+/** What a session serves itself is in no commit, so a retry would do it again. */
+function requireRepeatable([name, child]: readonly Buffer[]): void {
+  const named = COMMANDS.get(word(name))
+  const command = named?.children?.get(word(child)) ?? named
+  if (command?.serve === undefined || command.name === 'SELECT') return
+  throw insiError('IDEMPOTENCY_KEY_UNSUPPORTED', `${word(name)} cannot have an Idempotency-Key. Nothing was changed`)
+}
 
 function requireBrief(args: readonly Buffer[], isTransaction: boolean): void {
   const name = word(args[0])

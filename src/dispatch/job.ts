@@ -8,10 +8,11 @@ import type { Job, JobPart, Outcome, Place, Submitted } from '../executor/format
 import type { Later } from '../redis/commands/call.ts'
 import { hashOf } from '../redis/commands/scripts.ts'
 import { integerOf, placesOf } from '../redis/protocol/arguments.ts'
-import { RedisError, isUnavailable } from '../redis/protocol/errors.ts'
+import { NO_SCRIPT, RedisError, isUnavailable } from '../redis/protocol/errors.ts'
 import { isError } from '../redis/protocol/reply-writer.ts'
+import { requiringSame } from '../services/requests/idempotency.ts'
 import { accepted } from '../state/commands/commands.ts'
-import { REPLY_BYTES_AT_ONCE } from './request.ts'
+import { REPLY_BYTES_AT_ONCE, isIdempotent } from './request.ts'
 import type { DispatchContext, Reply, Request } from './request.ts'
 
 const NO_BYTES = Buffer.alloc(0)
@@ -64,7 +65,27 @@ export function jobOf(
   const isWanted = (): boolean => connection.mayRun
   const onSent = connection.tracker?.ownWrites?.expect
   const { closeIfGivenUp: afterLongWait, hasMoved: isOutdated, id: connectionId } = connection
-  return { caller, connectionId, afterLongWait, isOutdated, isWanted, onSent, client: connection, hints, job }
+  const idempotency = idempotencyOf(caller, connection)
+  return {
+    caller,
+    connectionId,
+    afterLongWait,
+    isOutdated,
+    isWanted,
+    onSent,
+    client: connection,
+    hints,
+    job,
+    idempotency,
+  }
+}
+
+/** A retry runs no script that could be denied, so only a caller with the same permissions gets the replies. */
+function idempotencyOf({ grants, tenantId }: Submitted['caller'], { client }: DispatchContext['connection']) {
+  const idempotency = client.request?.idempotency
+  if (idempotency === undefined) return undefined
+  const permissions = Buffer.from(JSON.stringify(grants.map(({ rules }) => rules)))
+  return requiringSame({ tenantId, idempotency }, permissions).idempotency
 }
 
 export function partOf({ args, places, plan }: Request): JobPart {
@@ -86,7 +107,9 @@ async function scriptPartOf(
   const [, source = NO_BYTES] = args
   const hash = command.script === 'hash' ? hashOf(source) : questions.addScript(caller.tenantId, source)
   const text = await questions.scriptOf(caller, hash)
-  if (text === undefined) throw new RedisError('NOSCRIPT No matching script.')
+  // An earlier attempt may have had the script, so the executor answers.
+  if (text === undefined && isIdempotent(connection)) return { command: { args, text: null }, hints: [] }
+  if (text === undefined) throw new RedisError(NO_SCRIPT)
   return {
     command: { args: args.with(1, NO_BYTES), text },
     hints: placesOf(args.slice(3, 3 + Math.min(keyCount, BRIEF_KEYS_MAX)), context),

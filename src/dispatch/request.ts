@@ -120,6 +120,9 @@ export function requireDatabase({ selectError, transaction }: RedisConnection, {
   if (selectError !== null && !transaction.hasSelect && needsDatabase(access)) throw new RedisError(selectError)
 }
 
+/** Whether the session has an idempotency key. Its write is then always a job, because only those store their replies. */
+export const isIdempotent = ({ client }: RedisConnection): boolean => client.request?.idempotency !== undefined
+
 /** The path that a request takes when it is alone. */
 export function wayFor({ command, plan }: Request): 'read' | 'direct' | 'job' {
   if (plan === null) return (command.run ?? command.plan) !== undefined && command.access === 'get' ? 'read' : 'job'

@@ -62,6 +62,7 @@ interface Allowance {
   readonly canLock: boolean
   /** Undefined for API keys. */
   readonly time: SignedTokenTime | undefined
+  readonly recalled?: Batch['recalled'] | undefined
 }
 
 export class Attempt {
@@ -144,6 +145,7 @@ export class Attempt {
       isFrozen: this.#snapshots !== null && this.#lock?.spaces.includes('value') !== true,
       records: [],
       requests,
+      recalled: allowance.recalled ?? null,
     }
     const find = (place: Place): Found | undefined => this.#findAtOnce(place)
     const pause = (): Promise<void> => new Promise((resolve) => replicator.channel.schedule(resolve))
@@ -198,11 +200,15 @@ export class Attempt {
     return effectsFormat.decode(effects)
   }
 
-  /** Stores the changes, and `receipts` with them. Resolves with false, and has changed nothing, if other writers were faster. */
+  /**
+   * Stores the changes, and `receipts` with them. The `results` of idempotency keys are stored even without changes. Resolves with false, and
+   * has changed nothing, if other writers were faster.
+   */
   async commit(
     effects: Effects,
     requests: readonly Work[],
     receipts: (isOnlyCache: boolean) => StoreOperation[],
+    results: readonly StoreOperation[] = [],
   ): Promise<boolean> {
     const { changes, events, notices, reads, staged } = effects
     const { services } = this.#deps
@@ -215,7 +221,7 @@ export class Attempt {
         'ERR a command of this size needs the permission to write if it publishes, or if it reads both values and the cache',
       )
     // Only a commit shows that values and cache entries were not read in the middle of a write of both.
-    if (changes.length + events.length + notices.length === 0 && spaces.size < 2) {
+    if (changes.length + events.length + notices.length + results.length === 0 && spaces.size < 2) {
       if (this.#snapshots !== null) return true
       const isSame = ({ key, revision, space }: Effects['reads'][number], entries: Entries): boolean =>
         (entries.get(space, tenantId, key, services.clock.nowMs(), true)?.revision ?? 0) === revision
@@ -230,7 +236,8 @@ export class Attempt {
     const more = [
       ...notices.map((notice) => ({ op: 'notice', ...notice }) as const),
       ...events.map((event) => ({ op: 'publish', ...event }) as const),
-      ...receipts(events.length === 0 && !spaces.has('value')),
+      ...results,
+      ...receipts(events.length + results.length === 0 && !spaces.has('value')),
     ]
     const store = (isFree: (space: Space) => boolean): Promise<boolean> => {
       const operations = changes.map((one): StoreOperation => {

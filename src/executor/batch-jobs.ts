@@ -11,7 +11,7 @@ import { Ended } from './overlay.ts'
 import type { Overlay } from './overlay.ts'
 
 /** No more jobs are added after this, so that the reply of the next job still fits into the receipts. */
-const FULL_REPLY_BYTES = 256 * 1024
+export const FULL_REPLY_BYTES = 256 * 1024
 
 export class BatchJobs {
   readonly #batch: Batch
@@ -54,6 +54,7 @@ export class BatchJobs {
         let keys: Seen[] = []
         try {
           const { storeCount } = overlay
+          const recalled = batch.recalled?.[jobCount] ?? null
           const run = new JobRun({
             batch,
             job,
@@ -63,9 +64,10 @@ export class BatchJobs {
             overlay,
             spaces,
             isAudited: auditOrigin !== '',
+            isIdempotent: recalled !== null,
             seed: seededInt(seed, own.length, SEED_COUNT),
           })
-          outcome = run.run()
+          outcome = recalled?.outcome ?? run.run()
           // A flush has its own batch, so that a restore can stop between it and the jobs before it.
           if (overlay.hasFlushed && jobCount > 0) return undo(false)
           if (wantsChanged) keys = overlay.changedByJob()

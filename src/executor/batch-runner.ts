@@ -19,6 +19,7 @@ import type { ClaimDeps } from './batch-claim.ts'
 import { batchLimitsOf } from './batch-limits.ts'
 import { outcomeFormat } from './formats.ts'
 import type { BatchLimits, Outcome } from './formats.ts'
+import { IdempotentJobs } from './idempotent-jobs.ts'
 import { poolOf } from './pending-request.ts'
 import type { Batch, JobsRequest, Pending } from './pending-request.ts'
 import { nameOfRequest } from './receipts.ts'
@@ -30,6 +31,8 @@ const JOBS_PER_BATCH_MAX = 512
 const ATTEMPTS_MAX = 100
 const TENANTS_MAX = 10_000
 const ONE_AT_A_TIME = { runningMax: 1, waitingMax: Number.POSITIVE_INFINITY }
+const NO_LARGE_COMMIT =
+  'The command needs a large commit, so it cannot have an Idempotency-Key. Nothing was changed. Split it'
 const NOT_RUN: Ending = { type: 'not-run' }
 
 export type RunnerDeps = AttemptDeps & ReceiptsDeps & Pick<RedisDeps, 'clock'>
@@ -117,11 +120,16 @@ export class BatchRunner {
     for (let count = 1; count <= ATTEMPTS_MAX; count += 1) {
       const open = this.#stillOpen(run)
       if (open[0] === undefined) return NOT_RUN
+      const isIdempotent = claim !== null && open.some(({ idempotencies }) => idempotencies !== null)
+      if (state.size !== 'ordinary' && isIdempotent && first.idempotencies?.[0])
+        return { type: 'refused', error: insiError('IDEMPOTENCY_KEY_UNSUPPORTED', NO_LARGE_COMMIT) }
       if (state.size !== 'ordinary')
         return state.turn === 'held' ? this.#runLarge(run) : { type: 'no-turn', isTaken: this.#isTurnTaken(first) }
       const attempt = new Attempt(this.#deps, callerOf(first.request), claim)
+      const idempotent = isIdempotent ? new IdempotentJobs(this.#deps, open, jobCountMax) : null
       const effects = await attempt.run(open, {
-        jobCountMax,
+        jobCountMax: idempotent?.recalled.length ?? jobCountMax,
+        recalled: idempotent?.recalled,
         pool: poolOf(first),
         batchLimits: this.#batchLimitsOf(run),
         canLock: true,
@@ -139,7 +147,7 @@ export class BatchRunner {
       })
       const receiptsOf = (isOnlyCache: boolean) => (claim === null ? [] : this.#receipts.ofBatch(ran, isOnlyCache))
       const ranMs = this.#deps.clock.monotonicMs()
-      if (await attempt.commit(effects, open, receiptsOf)) {
+      if (await attempt.commit(effects, open, receiptsOf, idempotent?.resultsOf(effects.outcomes.flat()))) {
         run.commitMs = this.#deps.clock.monotonicMs() - ranMs
         keyReads.addOfJobs(tenantId, effects.tally)
         for (const { changed, one, outcomes } of ran)

@@ -152,6 +152,8 @@ export interface Submitted {
   readonly client?: { tenantRunningMs: number }
   /** See `workFormat`. */
   readonly auditOrigin?: string
+  /** See idempotent-jobs.ts. */
+  readonly idempotency?: Caller['idempotency']
 }
 
 /** The job has not run, because it was no longer wanted. */
@@ -187,6 +189,8 @@ export const workFormat = payloadOf(
     wantsCalls: added(boolean, false),
     /** For each text of `jobs`: its hash if it was left out, or else empty. See script-texts.ts. */
     textHashes: added(nullable(list(string)), null),
+    /** For each job. Null if none has an idempotency key. */
+    idempotencies: added(nullable(list(nullable(struct({ key: buffer, fingerprint: buffer })))), null),
   }),
 )
 export type Work = ReturnType<typeof workFormat.decode>
@@ -395,6 +399,8 @@ export const batchFormat = payloadOf(
         wantsCalls: boolean,
       }),
     ),
+    /** For each job of the batch, null unless it has an idempotency key. With an `outcome`, it does not run. */
+    recalled: added(nullable(list(nullable(struct({ outcome: nullable(buffer) })))), null),
   }),
 )
 export type Batch = ReturnType<typeof batchFormat.decode>

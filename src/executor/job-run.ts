@@ -3,6 +3,7 @@ import { must } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
 import { seededInt } from '../base/hash-mix.ts'
 import { latin1Of } from '../base/latin1.ts'
+import { insiError } from '../contract/errors.ts'
 import type { Space } from '../contract/limits.ts'
 import { authorize, needsDatabase, onlyReads, routeOf } from '../redis/commands/access.ts'
 import { isForWorkers, keyNamesOf } from '../redis/commands/command.ts'
@@ -17,7 +18,14 @@ import { ReplyValue } from '../redis/lua/script-values.ts'
 import type { ScriptValue } from '../redis/lua/script-values.ts'
 import { withoutShebang } from '../redis/lua/shebang.ts'
 import { databaseNumberOf, integerOf, isArityMet, placesOf, word } from '../redis/protocol/arguments.ts'
-import { NO_DATABASE, RedisError, errorReplyText, isRefusal, tooMuchToCopy } from '../redis/protocol/errors.ts'
+import {
+  NO_DATABASE,
+  NO_SCRIPT,
+  RedisError,
+  errorReplyText,
+  isRefusal,
+  tooMuchToCopy,
+} from '../redis/protocol/errors.ts'
 import { ReplyWriter } from '../redis/protocol/reply-writer.ts'
 import type { Replies } from '../redis/protocol/reply-writer.ts'
 import { requireAccess, requireFlushable, requireLists } from '../services/access/grants.ts'
@@ -31,6 +39,7 @@ import type { Overlay } from './overlay.ts'
 
 const WRONG_COUNT = 'ERR Wrong number of args calling command from script'
 const READ_ONLY = 'ERR Write commands are not allowed from read-only scripts.'
+const NO_CACHE = 'A command on a cache database cannot have an Idempotency-Key. Nothing was changed'
 
 const OUTCOME_BYTES = 32
 const LENGTH_BYTES_MAX = 5
@@ -47,6 +56,8 @@ interface JobParts {
   readonly seed: number
   /** The leader records its flush, so the outcome does not ask the sender to. */
   readonly isAudited: boolean
+  /** It has an idempotency key, whose result would outlive a change of the cache. */
+  readonly isIdempotent: boolean
 }
 
 /** What commands depend on. A script has its own. */
@@ -89,7 +100,7 @@ export class JobRun {
     return commands.map(({ args, text }, commandAt) => {
       try {
         if (args[0]?.length === 0) this.#sweep(out, args, scope)
-        else if (text === null) this.#command(out, lookUp(args), args, scope)
+        else if (text === null) this.#command(out, withoutScript(lookUp(args)), args, scope)
         else this.#script(out, args, text, scope)
       } catch (error) {
         out.takeParts()
@@ -223,9 +234,12 @@ export class JobRun {
   }
 
   #contextOf(number: number, { isScript }: Scope): PlanContext {
-    const { batch, overlay, spaces } = this.#parts
+    const { batch, isIdempotent, overlay, spaces } = this.#parts
     return planContextOf(number, {
-      spaceOf: (one) => spaces[one] ?? 'value',
+      spaceOf: (one) => {
+        if (isIdempotent && spaces[one] === 'cache') throw insiError('IDEMPOTENCY_KEY_UNSUPPORTED', NO_CACHE)
+        return spaces[one] ?? 'value'
+      },
       nowMs: () => batch.nowMs,
       clockAheadMs: batch.clockAheadMs,
       valueBytesMax: batch.valueBytesMax,
@@ -237,6 +251,8 @@ export class JobRun {
   }
 }
 
+/** The sender had no text for it. */
+const withoutScript = (entry: TableEntry): TableEntry => (entry.script === undefined ? entry : fail(NO_SCRIPT))
 const bytesOf = (one: Buffer | string): Buffer => (typeof one === 'string' ? Buffer.from(one, 'latin1') : one)
 const cannotCall = (name: string): string => `ERR scripts cannot call the command '${name}'`
 

@@ -44,6 +44,7 @@ const WORK = {
   wantsReports: false,
   wantsCalls: false,
   textHashes: null,
+  idempotencies: null,
 } as const
 const OUTCOMES = [
   { failure: null, replies: buffers(':1\r\n', '+OK\r\n'), operationCount: 2 },

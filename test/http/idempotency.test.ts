@@ -196,9 +196,7 @@ test('every write accepts the header or says that it cannot', async () => {
   expect(
     writes.filter((route) => !takesIdempotencyKey(route) && !('repeatable' in route)).map(({ name }) => name),
   ).toEqual([
-    'redis.command',
     'redis.pipeline',
-    'redis.transaction',
     'event.purge',
     'admin.api.renewSecret',
     'cluster.transfer',

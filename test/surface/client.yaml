@@ -1770,6 +1770,7 @@ insi-client:
   RedisOptions:
     db?: number
     atomic?: boolean
+    idempotent?: boolean
     as?:
       - bytes
     signal?: AbortSignal

@@ -1594,6 +1594,7 @@ routes:
     API key: any
     permissions: none
     required fields: nothing
+    Idempotency-Key: accepted
     status: '200'
     response: any JSON
     errors:
@@ -1601,6 +1602,7 @@ routes:
       - INVALID_FIELD
       - BODY_TOO_LARGE
       - COMMAND_FAILED
+      - IDEMPOTENCY_KEY_UNSUPPORTED
   redis.pipeline:
     path: /pipeline
     methods:
@@ -1616,6 +1618,7 @@ routes:
       - INVALID_FIELD
       - BODY_TOO_LARGE
       - COMMAND_FAILED
+      - IDEMPOTENCY_KEY_UNSUPPORTED
   redis.transaction:
     path: /multi-exec
     methods:
@@ -1624,6 +1627,7 @@ routes:
     API key: any
     permissions: none
     required fields: nothing
+    Idempotency-Key: accepted
     status: '200'
     response: any JSON
     errors:
@@ -1631,6 +1635,7 @@ routes:
       - INVALID_FIELD
       - BODY_TOO_LARGE
       - COMMAND_FAILED
+      - IDEMPOTENCY_KEY_UNSUPPORTED
   redis.live:
     path: /db/api/v1/redis/live
     methods:

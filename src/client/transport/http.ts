@@ -165,10 +165,10 @@ export class HttpClient {
       const output = outputOf(route, answer, asked)
       return isBatch ? { ...(output as object), facts: factsOf(answer, asked) } : output
     }
-    const hasKey = takesIdempotencyKey(route) && canResend(options.content)
+    const hasKey = takesIdempotencyKey(route) && canResend(options.content) && options.isIdempotent !== false
     const isRepeatable = hasKey || route.kind !== 'write'
-    // A batch that succeeded has status 200. Any other status says nothing about an earlier attempt.
-    const outcomes = isBatch ? [] : OUTCOME_STATUSES
+    // A batch or Redis transaction that has run has status 200. Any other status says nothing about an earlier attempt.
+    const outcomes = isBatch || route.commands === true ? [] : OUTCOME_STATUSES
     const attempt = hasKey ? asOneWrite(this.#serverTime, send, outcomes) : send
     return this.#repeat(route, isRepeatable, options, attempt, isConclusive)
   }
@@ -501,6 +501,8 @@ interface SendOptions extends ReadOptions, RetryOptions {
   readonly body?: string
   /** @internal Whether this request changes nothing, although others on its route do. */
   readonly isRead?: boolean
+  /** @internal False to send no idempotency key, although the route accepts one. */
+  readonly isIdempotent?: boolean
   /** See Exchange. */
   readonly extendsTimeout?: boolean
   /** @internal */

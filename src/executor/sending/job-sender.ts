@@ -21,6 +21,7 @@ import { Executor } from '../executor.ts'
 import type { ExecutorDeps } from '../executor.ts'
 import { UNWANTED, encodeJobs, errorOfFailure, outcomeFormat, workFormat } from '../formats.ts'
 import type { Job, Outcome, Place, Submitted, Work } from '../formats.ts'
+import { upgradeRefusal } from '../idempotent-jobs.ts'
 import type { JobsAnswer, JobsRequest } from '../pending-request.ts'
 import { JOB_STREAM_TIME_BYTES } from '../receipts.ts'
 
@@ -97,7 +98,8 @@ export class JobSender {
     }
   }
 
-  #spaceOf({ caller, job }: Submitted): Space {
+  #spaceOf({ caller, idempotency, job }: Submitted): Space {
+    if (idempotency !== undefined) return 'value'
     return this.#deps.reader.databaseOf(caller.tenantId, job.number).space
   }
 
@@ -243,7 +245,10 @@ export class JobSender {
     let attemptCount = 0
     const attempt = async (one: Attempt): Promise<LeaderAnswer | 'forgotten'> => {
       const count = (attemptCount += 1)
-      for (const job of taken) if (job.isOutdated?.() === true) job.withdrawal = UNWANTED
+      for (const job of taken) {
+        const reason = job.isOutdated?.() === true ? UNWANTED : job.idempotency && upgradeRefusal(this.#deps)
+        if (reason) job.withdrawal = reason
+      }
       const isWhole = taken.every(({ withdrawal }) => withdrawal === undefined)
       const jobs = taken.map(({ job, withdrawal }) =>
         withdrawal === undefined ? job : { ...job, watched: [], commands: [] },
@@ -324,6 +329,7 @@ export class JobSender {
       wantsReports: true,
       wantsCalls: services.traffic.feeds.isWanted(tenantId),
       textHashes: null,
+      idempotencies: all.some((one) => one.idempotency) ? all.map((one) => one.idempotency ?? null) : null,
       ...content,
     })
     this.#sequence += 1
@@ -345,8 +351,11 @@ export class JobSender {
 /** Empty jobs take their places, so that the receipt of an earlier attempt still fits the request. */
 async function withoutWithdrawn(request: JobsRequest, all: readonly Job[]): Promise<JobsRequest> {
   const jobs = Buffer.concat(await encodeJobs(all, () => Promise.resolve()))
+  const whole = workFormat.decode(Buffer.from(request.work))
+  const left = whole.idempotencies?.map((one, at) => (all[at]?.commands.length === 0 ? null : one))
+  const idempotencies = left?.some(Boolean) === true ? left : null
   // A flush and a job in a parcel have their own request.
-  const work = { ...workFormat.decode(Buffer.from(request.work)), jobs, auditOrigin: '', parcelId: 0, parcelBytes: 0 }
+  const work = { ...whole, jobs, idempotencies, auditOrigin: '', parcelId: 0, parcelBytes: 0 }
   return { ...request, work: workFormat.encode(work) }
 }
 

@@ -7,6 +7,7 @@ import { redisRepliesBytesMax } from '../../contract/limits.ts'
 import { LONE_SELECT_REPLY, REDIS, UNKNOWN_OUTCOME_REPLY } from '../../contract/redis-routes.ts'
 import type { Route } from '../../contract/route.ts'
 import type { Caller } from '../../services/requests/caller.ts'
+import { requiringSame } from '../../services/requests/idempotency.ts'
 import { sendBytes } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { routeBodyBytesMax } from '../endpoints.ts'
@@ -44,7 +45,7 @@ export function redisHandlers(deps: HttpDeps, trustedProxies: NetworkList): Hand
   const parsedBytesMax = routeBodyBytesMax(REDIS.command, limits.valueSizeBytesMax)
   /** Resolves with a reply for each command. A transaction also has those of MULTI and EXEC. `raw` is what Redis would send. */
   const run = async (ctx: RequestContext, route: Route, texts: LongText[], isRaw: boolean) => {
-    writerOf(ctx, route)
+    const writer = writerOf(ctx, route)
     const isBase64 = ctx.req.headers['upstash-encoding'] === 'base64'
     // Upstash's client merges unrelated calls into a pipeline, so an invalid one must not fail the others.
     const invalid =
@@ -69,7 +70,9 @@ export function redisHandlers(deps: HttpDeps, trustedProxies: NetworkList): Hand
       hold(bytes.length)
     }
     const checkCaller = (caller: Caller): void => requireGeneration(ctx, deps, caller)
-    await runRedis({ ...clientOf(ctx), commands, isTransaction, ticket, receive, checkCaller })
+    const isInUrl = writer.idempotency !== undefined && ctx.state.endpoint?.isPathCommand === true
+    const { idempotency } = isInUrl ? requiringSame(writer, bytesOfCommand(commands.flat())) : writer
+    await runRedis({ ...clientOf(ctx), commands, isTransaction, idempotency, ticket, receive, checkCaller })
     await admitRest(ctx)
     const raw = await joined(parts.splice(0), sizeBytes)
     const replies = await repliesIn(raw, isBase64, texts, (moreBytes) => {
@@ -119,6 +122,9 @@ function wantsRaw({ req: { headers } }: RequestContext): boolean {
   if (format === 'resp2' && headers['upstash-encoding'] !== 'base64') return true
   throw insiError('INVALID_PARAMETER', 'Upstash-Response-Format must be json, or resp2 without Upstash-Encoding')
 }
+
+const bytesOfCommand = (args: readonly Uint8Array[]): Buffer =>
+  Buffer.concat([Buffer.from(JSON.stringify(args.map(({ length }) => length))), ...args])
 
 const lost = (limit: LimitName, reason: string): Error =>
   new LimitError(

@@ -25,7 +25,7 @@ interface Identity {
   /** Where the client has reached this node. */
   readonly localAddress: Address
   /** What HTTP has handed over. */
-  readonly request: Pick<TicketedRequest, 'checkCaller' | 'isRootActing' | 'ticket'> | null
+  readonly request: Pick<TicketedRequest, 'checkCaller' | 'idempotency' | 'isRootActing' | 'ticket'> | null
   /** Takes the room for one more client of the caller's tenant. Returns the error if there is none. */
   enter(caller: Caller): Error | null
   logFailedLogin(token: string, refusal?: ErrorDetails): void

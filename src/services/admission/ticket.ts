@@ -34,6 +34,8 @@ export interface Admission {
 /** Redis commands over HTTP. They use the ticket of their request, and their writes still run when its client has left. */
 export interface TicketedRequest extends RedisRequest {
   readonly ticket?: Ticket
+  /** Only for one command, or a transaction. */
+  readonly idempotency?: Caller['idempotency']
   /** Called whenever the API key is checked again between commands. If it throws, they are refused. */
   readonly checkCaller?: (caller: Caller) => void
 }

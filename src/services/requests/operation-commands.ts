@@ -22,7 +22,7 @@ export type StoreOperation =
   | ({ readonly op: 'put'; readonly space: Space; readonly key: Buffer } & Put)
   | ({ readonly op: 'patch'; readonly space: Space; readonly key: Buffer } & Patch)
   | { readonly op: 'notice'; readonly space: Space; readonly key: Buffer; readonly event: string }
-  | ({ readonly op: 'receipt' } & Pick<ReceiptCommand, 'key' | 'sequence' | 'space' | 'value'>)
+  | ({ readonly op: 'receipt' } & Pick<ReceiptCommand, 'fingerprint' | 'key' | 'sequence' | 'space' | 'value'>)
 
 /** Parameters of operation `Op`. */
 export type RequestOf<Op extends ParsedOperation['op']> = Omit<
@@ -102,8 +102,10 @@ export function createCommandOf(
       }
       case 'notice':
         return { type: 'kv.notice', ...target, event: operation.event }
-      case 'receipt':
-        return { type: 'kv.receipt', ...target, sequence: operation.sequence, value: operation.value }
+      case 'receipt': {
+        const { fingerprint, sequence, value } = operation
+        return { type: 'kv.receipt', ...target, sequence, value, ...(fingerprint && { fingerprint }) }
+      }
       case 'count': {
         const { delta } = operation
         return { type: 'kv.bump', ...writeTarget, ttlMs: standardTtlMs[space], delta, min: null, isStrict: true }

@@ -69,10 +69,22 @@ export function afterForgetting(
   return forgetResults(tx, tenantId, addedCount * FORGOTTEN_PER_REQUEST).then(() => result)
 }
 
-/** A receipt is a remembered result whose `epoch` is the sequence. */
-export function applyReceipt(tx: EntryContext, { tenantId, key: id, sequence, value }: ReceiptCommand): CommandResult {
+/** A receipt is a remembered result whose `epoch` is the sequence. With a fingerprint, it is the result of an idempotency key. */
+export function applyReceipt(tx: EntryContext, command: ReceiptCommand): CommandResult {
+  const { tenantId, fingerprint, key: id, sequence, value } = command
   const key = resultKey(tenantId, id)
   const known = recall(tx, key)?.result
+  if (fingerprint !== undefined) {
+    const { resultMemory } = tx.tables
+    const refusal = known
+      ? 'KEY_EXISTS'
+      : refusalOfNewKey(key, tx.timeMs, resultMemory.get(tenantId), resultMemory.tenantBytesMax)
+    if (refusal !== undefined) return rejected(refusal)
+    const result =
+      value.length === 0 ? rejected('IDEMPOTENCY_KEY_EXPIRED') : accepted(tx.index, { value: Buffer.from(value) })
+    remember(tx, key, { fingerprint, result })
+    return accepted(tx.index)
+  }
   if (known !== undefined && (!known.ok || (known.epoch ?? 0) >= sequence)) return rejected('KEY_EXISTS')
   const result = accepted(tx.index, { value: Buffer.from(value), epoch: sequence })
   remember(tx, key, { fingerprint: Buffer.alloc(FINGERPRINT_BYTES), result }, tx.writes.get(key))

@@ -98,6 +98,8 @@ export interface ReceiptCommand extends KeyCommand {
   readonly type: 'kv.receipt'
   readonly sequence: number
   readonly value: Uint8Array
+  /** With this, `key` is a client's idempotency key, and must be new. `sequence` is 0. An empty `value` was too large to be remembered. */
+  readonly fingerprint?: Uint8Array
 }
 
 /** Reports what a script or a command of the executor has done to a key, and changes nothing. */

@@ -7,7 +7,7 @@
 //     bump          ttlMs u48 | delta i64 | hasMin u8 | min i64 when hasMin        outdated commands have no ttlMs
 //                   hasMin is 2 for isStrict
 //     decrement     ttlMs u48 | delta i64
-//     receipt       sequence u48 | value (the rest)
+//     receipt       sequence u48 | value (the rest)        with 4 added to the space, fingerprint (u16 length) replaces sequence
 //     notice        event text
 //     expire        ttlMs u48
 //     get, delete   nothing
@@ -45,6 +45,7 @@ import { copy, patch, put, update } from './update-codec.ts'
 const SPACE_CODES = { value: 0, cache: 1 } as const satisfies Readonly<Record<Space, number>>
 const EVICTING_CACHE_CODE = 2
 const STRICT_SET_BIT = 4
+const FINGERPRINT_BIT = STRICT_SET_BIT
 const KEEP_TTL_BIT = 8
 const FLAG_BITS = STRICT_SET_BIT | KEEP_TTL_BIT
 const COMPARE_CODES = { value: 0, exists: 1, missing: 2, revision: 3, less: 4, greater: 5 } as const
@@ -160,8 +161,18 @@ export const OPERATION_FORMATS: {
   'kv.notice': { code: 62, ...keyAnd(struct({ event: shortText })) },
   'kv.receipt': {
     code: 60,
-    write: (writer, command) => void writeKey(writer, command).uint48(command.sequence).raw(command.value),
-    read: (reader) => ({ ...readKey(reader), sequence: reader.uint48(), value: reader.rest() }),
+    write: (writer, command) => {
+      if (command.fingerprint === undefined) writeKey(writer, command).uint48(command.sequence)
+      else writeKey(writer, command, FINGERPRINT_BIT).bytes16(command.fingerprint)
+      writer.raw(command.value)
+    },
+    read: (reader) => {
+      const code = reader.uint8()
+      const target = readWriteKey(reader, code & ~FINGERPRINT_BIT)
+      return code & FINGERPRINT_BIT
+        ? { ...target, sequence: 0, fingerprint: reader.bytes16(), value: reader.rest() }
+        : { ...target, sequence: reader.uint48(), value: reader.rest() }
+    },
   },
 }
 const OPERATIONS_BY_CODE = new Map(

@@ -169,6 +169,8 @@ const KINDS: Readonly<Record<string, (round: number, name: string) => Promise<un
     await overHttp(round, 'txn', { then: operations })
     await overHttp(round, 'event.publish', { topic: key, data: key })
     await overHttp(round, 'event.shake', {})
+    await overHttp(round, 'redis.command', ['LPUSH', `list${key}`, key])
+    await overHttp(round, 'redis.transaction', [['LPOP', `list${key}`]])
     await overHttp(round, 'value.get', { key }, signedToken(tenant, round))
   },
   files: async (round, key) => {

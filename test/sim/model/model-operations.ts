@@ -46,7 +46,7 @@ export function operate(
 ): CommandResult {
   if (!tenant.isActive) return rejection('ENTITY_NOT_FOUND')
   if (command.type === 'kv.notice') return { ok: true, revision: step.index }
-  if (command.type === 'kv.receipt') return tenant.results.receipt(command, step.index)
+  if (command.type === 'kv.receipt') return tenant.results.receipt(command, step.index, step.timeMs)
   return command.type === 'event.publish' ? publish(tenant, step, command) : applyToKey(tenant, step, command, used)
 }
 

@@ -26,9 +26,8 @@ export class ModelResults {
     if (known !== undefined) {
       return known.fingerprint === fingerprint ? known.result : rejection('IDEMPOTENCY_KEY_REUSED')
     }
-    if (createdAtMsOf(key) > timeMs + AHEAD_MS_MAX) return rejection('IDEMPOTENCY_KEY_TOO_NEW')
-    const isForgotten = createdAtMsOf(key) <= this.#forgottenThroughMs
-    if (isForgotten || isOver(key, timeMs)) return rejection('IDEMPOTENCY_KEY_EXPIRED')
+    const refusal = this.#refusalOf(key, timeMs)
+    if (refusal !== null) return refusal
     const result = apply()
     if (!result.ok && result.details?.['locked'] === 1) return result
     this.all.set(key, { fingerprint, result: withoutRecords(result) })
@@ -36,9 +35,23 @@ export class ModelResults {
     return result
   }
 
-  receipt({ key: id, sequence, value }: ReceiptCommand, revision: number): CommandResult {
+  #refusalOf(key: string, timeMs: number): CommandResult | null {
+    if (createdAtMsOf(key) > timeMs + AHEAD_MS_MAX) return rejection('IDEMPOTENCY_KEY_TOO_NEW')
+    const isForgotten = createdAtMsOf(key) <= this.#forgottenThroughMs
+    return isForgotten || isOver(key, timeMs) ? rejection('IDEMPOTENCY_KEY_EXPIRED') : null
+  }
+
+  receipt({ fingerprint, key: id, sequence, value }: ReceiptCommand, revision: number, timeMs = 0): CommandResult {
     const key = Buffer.from(id).toString('hex')
     const known = this.all.get(key)?.result
+    if (fingerprint !== undefined) {
+      const refusal = known === undefined ? this.#refusalOf(key, timeMs) : rejection('KEY_EXISTS')
+      if (refusal !== null) return refusal
+      const result: CommandResult =
+        value.length > 0 ? { ok: true, revision, value: Buffer.from(value) } : rejection('IDEMPOTENCY_KEY_EXPIRED')
+      this.all.set(key, { fingerprint: Buffer.from(fingerprint).toString('hex'), result })
+      return { ok: true, revision }
+    }
     if (known !== undefined && !(known.ok && (known.epoch ?? 0) < sequence)) return rejection('KEY_EXISTS')
     const result = { ok: true, revision, value: Buffer.from(value), epoch: sequence } as const
     this.all.set(key, { fingerprint: '0'.repeat(32), result })

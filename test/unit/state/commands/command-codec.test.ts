@@ -448,6 +448,13 @@ describe('the command codec', () => {
     expect(encodeCommand(txn([exists], { then: [set('k', 'v')] }))[0]).toBe(12)
   })
 
+  test('only a receipt with a fingerprint needs version 13', () => {
+    const receipt = { ...del('k'), type: 'kv.receipt', sequence: 0, value: Buffer.from('v') } as const
+    const both = [receipt, { ...receipt, fingerprint: Buffer.alloc(16, 1) }].map((one) => batch([one]))
+    expect(both.map((one) => encodeCommand(one)[0])).toEqual([12, 13])
+    expect(both.map((one) => decodeCommand(encodeCommand(one)))).toEqual(both)
+  })
+
   test('an unknown version, type or flag is invalid', () => {
     const encoded = encodeCommand(set('key', 'value'))
     for (const [at, byte] of [
