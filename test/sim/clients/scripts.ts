@@ -80,8 +80,8 @@ async function repeat({ token, world }: Tenant, { redis }: SimNode, request: Rep
     idempotency: { key, fingerprint: fingerprintOf('script', key) },
     receive: (bytes) => (reply += Buffer.from(bytes).toString()),
   }).catch((error: unknown) => {
-    // Clocks can jump.
-    if (!(error instanceof InsiError && /^IDEMPOTENCY_KEY_(EXPIRED|TOO_NEW)$/.test(error.code))) throw error
+    // Clocks can jump, and with tiny thresholds, any job can be large.
+    if (!(error instanceof InsiError && /^IDEMPOTENCY_KEY_(EXPIRED|TOO_NEW|UNSUPPORTED)$/.test(error.code))) throw error
   })
   if (reply === '') return
   request.reply ??= reply
