@@ -87,11 +87,16 @@ export function rate() {
 }
 
 /** A count. `unlimited` is parsed to null. */
-export function amount(unit: string) {
+export function amount(unit: string, max?: number) {
   const type = z
-    .union([z.int().min(0), z.literal('unlimited')])
+    .union([max === undefined ? z.int().min(0) : z.int().min(0).max(max), z.literal('unlimited')])
     .transform((value) => (value === 'unlimited' ? null : value))
-  return ofKind(type, 'integer', 'a whole number of at least 0, or unlimited', unit)
+  return ofKind(
+    type,
+    'integer',
+    `a whole number ${max === undefined ? 'of at least 0' : `from 0 to ${max}`}, or unlimited`,
+    unit,
+  )
 }
 
 /** More than 4,000 years. An expiration is the current time plus a duration, and has to fit into 48 bits. */

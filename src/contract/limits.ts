@@ -83,9 +83,8 @@ export const ITERATE_OFFSET_MAX = 1_000_000_000
 /** Longest name of an API key, in characters after trimming. */
 export const NAME_CHARS_MAX = 128
 
-/** Keys that a tenant can have in addition to its own, including aliases. */
-export const KEYS_PER_TENANT_MAX = 1_000
-/** They are keys of root, which also needs one for each revoked tenant. */
+/** How often the secret of new API keys can be replaced. */
+export const SECRET_RENEWALS_MAX = 100
 export const OPERATOR_KEYS_MAX = 500
 /**
  * Key prefixes, topics and media types that a key can be restricted to: the number of each, and their total size. Every node holds them in

@@ -145,6 +145,7 @@ config:
       memory?: string or string or integer
       eventsPerDay?: integer or string
       subscribers?: integer or string
+      apiKeys?: integer or string
       dataRequestsPerSecond?: integer or string
       eventRequestsPerSecond?: integer or string
     limits?:

@@ -357,6 +357,13 @@ cluster.yaml:
     spellings:
       - subscribers
     environment: INSI_ENTITY_DEFAULTS_SUBSCRIBERS
+  entityDefaults.apiKeys:
+    type: integer
+    default: '10000'
+    spellings:
+      - apiKeys
+      - api_keys
+    environment: INSI_ENTITY_DEFAULTS_API_KEYS
   entityDefaults.dataRequestsPerSecond:
     type: integer
     default: '250000'
@@ -629,6 +636,8 @@ cluster.yaml, each entity:
   limits.eventsPerDay:
     type: integer
   limits.subscribers:
+    type: integer
+  limits.apiKeys:
     type: integer
   limits.dataRequestsPerSecond:
     type: integer

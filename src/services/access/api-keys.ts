@@ -1,11 +1,10 @@
 // Creates, lists, rotates and deletes the API keys of a tenant, including its aliases.
 import { expiryText } from '../../base/clock-ahead.ts'
-import { messageOf } from '../../base/errors.ts'
+import { LimitError, messageOf } from '../../base/errors.ts'
 import { expiryOf } from '../../base/expiry.ts'
 import { insiError } from '../../contract/errors.ts'
 import { SPACES, isSimple } from '../../contract/grant.ts'
 import type { AskedRule, Grant, Permission, Role, Rule } from '../../contract/grant.ts'
-import { KEYS_BEFORE_QUOTA_MAX } from '../../contract/key-quota.ts'
 import { KEY_PAGE_MAX, KEY_PAGE_SEARCHED_MAX } from '../../contract/key-routes.ts'
 import type { TENANT_KEYS } from '../../contract/key-routes.ts'
 import { GENERATED_KEY } from '../../contract/key-shapes.ts'
@@ -124,7 +123,7 @@ export function createApiKeys(deps: ApiKeyParts) {
       authenticator.requireLifetime(caller, made?.expiresAtMs ?? expiryOf(old.ttlMs, clock.nowMs()))
       const content = { kind: old.kind, keyUuid }
       const key = (await secret.needed()).make(content)
-      await proposer.applyFor(caller, {
+      const result = await proposer.submitFor(caller, {
         type: 'key.rotate',
         timeMs: clock.nowMs(),
         tenantId: caller.tenantId,
@@ -134,6 +133,7 @@ export function createApiKeys(deps: ApiKeyParts) {
         overlapMs: overlapFor(old, overlapMs ?? KEY_OVERLAP_MS_DEFAULT, clock.nowMs()),
         ...(hasKeyQuota(deps) && { check: 'quota' }),
       })
+      if (!result.ok) throw result.code === 'KEY_LIMIT_REACHED' ? noRoomForOverlap(deps) : rejectionError(result.code)
       if (overlapMs === 0) await revocations.settle()
       return { id: keyIdOf(content), key }
     },
@@ -299,7 +299,7 @@ export async function createKey(
   if (reader.key(keyUuid) === undefined) requireMayCreate(reader, caller, { grant })
   authenticator.requireLifetime(caller, reader.key(keyUuid)?.expiresAtMs ?? expiryOf(ttlMs, clock.nowMs()))
   const key = (await secret.needed()).make(content)
-  const result = await proposer.submitFor(caller, {
+  await proposer.applyFor(caller, {
     type: 'key.create',
     timeMs: clock.nowMs(),
     tenantId: caller.tenantId,
@@ -310,14 +310,19 @@ export async function createKey(
     ttlMs,
     ...(ifAbsent ? { check: 'quota-and-name' } : role === undefined && hasKeyQuota(deps) && { check: 'quota' }),
   })
-  if (result.ok) return { id: keyIdOf(content), key }
-  if (result.code !== 'KEY_LIMIT_REACHED' || hasKeyQuota(deps)) throw rejectionError(result.code, result.details)
-  throw insiError(result.code, `A tenant can have ${KEYS_BEFORE_QUOTA_MAX} API keys until all nodes have been upgraded`)
+  return { id: keyIdOf(content), key }
 }
 
 /** Whether all nodes know the quota of API keys. */
 export const hasKeyQuota = ({ replicator }: Pick<ApiKeyParts, 'replicator'>): boolean =>
   replicator.channel.commandVersion >= VERSION_OF_0_9
+
+export const noRoomForOverlap = (deps: Pick<ApiKeyParts, 'replicator'>): Error =>
+  new LimitError(
+    hasKeyQuota(deps) ? 'replacedKeys' : 'keysBeforeUpgrade',
+    'KEY_LIMIT_REACHED',
+    'The tenant has too many API keys. Delete some, or rotate a current one without an overlap',
+  )
 
 export async function deleteKey(deps: ApiKeyParts, caller: Caller, keyUuid: string): Promise<void> {
   const { reader, revocations } = deps

@@ -1,7 +1,6 @@
 // Creates, lists and revokes operator keys. They are API keys of root that have a role, and a grant that allows nothing.
 import { isExpired } from '../../base/expiry.ts'
-import { HintedError } from '../../base/errors.ts'
-import { insiError } from '../../contract/errors.ts'
+import { HintedError, LimitError } from '../../base/errors.ts'
 import type { Role } from '../../contract/grant.ts'
 import { isIssued } from '../../contract/key-shapes.ts'
 import { OPERATOR_KEYS_MAX } from '../../contract/limits.ts'
@@ -36,7 +35,11 @@ export function createOperatorKeys(deps: ApiKeyParts) {
       if (others.some((key) => key.name === name))
         throw new HintedError('INVALID_NAME', 'An operator key has this name', 'Revoke it, or choose another name.')
       if (others.length >= OPERATOR_KEYS_MAX)
-        throw insiError('KEY_LIMIT_REACHED', `A cluster can have at most ${OPERATOR_KEYS_MAX} operator keys`)
+        throw new LimitError(
+          'operatorKeys',
+          'KEY_LIMIT_REACHED',
+          `A cluster can have at most ${OPERATOR_KEYS_MAX} operator keys`,
+        )
       return createKey(deps, root, { name, grant: NO_RIGHTS, ttlMs: ttlMs ?? 0 }, role)
     },
 

@@ -1,6 +1,5 @@
 // Replaces all generated API keys of a tenant.
 import { must } from '../../base/assert.ts'
-import { delay } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import { KEYS_BEFORE_QUOTA_MAX } from '../../contract/key-quota.ts'
@@ -13,7 +12,7 @@ import { isCurrentChosen, isReplaced } from '../../state/tables/tenant-table.ts'
 import { isRepeated, newUuid, once, stepOf } from '../requests/idempotency.ts'
 import type { Requester } from '../requests/idempotency.ts'
 import type { ApiKeyParts } from './api-key-parts.ts'
-import { hasKeyQuota } from './api-keys.ts'
+import { hasKeyQuota, noRoomForOverlap } from './api-keys.ts'
 import { inBatches } from './key-batches.ts'
 import { PLACEHOLDER_DIGEST, isPlaceholder, overlapFor } from './replaced-keys.ts'
 import { tokenDigest } from './tokens.ts'
@@ -143,8 +142,7 @@ export async function rotateAll(
     hasQuota
       ? overlapsLeft(reader.keyCounts(tenantId)) > 0
       : hasRoomFor(allKeys().filter((key) => isOld(key, 0)).length)
-  if (!isRepeat && overlapMs > 0 && !canOverlap())
-    throw insiError('KEY_LIMIT_REACHED', 'The tenant has too many API keys for an overlap. Delete some, or use none')
+  if (!isRepeat && overlapMs > 0 && !canOverlap()) throw noRoomForOverlap(deps)
   await proposer.apply(once(root, rotationOf(must(first ?? ownKey(), 'an active entity has a key'), 'key', 'own')))
   try {
     if (!isRepeated(stepOf(root, 'last'), reader)) await rotateOthers()
@@ -158,7 +156,8 @@ export async function rotateAll(
   const otherKeys = []
   for (const key of others) {
     if (!isMade('key', key) || isReplaced(key)) continue
-    if (otherKeys.push({ name: key.name, key: codec.make(key) }) % TOKENS_PER_TURN === 0) await delay(clock, 0)
+    if (otherKeys.push({ name: key.name, key: codec.make(key) }) % TOKENS_PER_TURN === 0)
+      await new Promise<void>((resolve) => replicator.channel.schedule(resolve))
   }
   const hasChosenKey = others.some((key) => isCurrentChosen(key) && !isMade('unused', key))
   return { name, key: codec.make(current), otherKeys, hasChosenKey }

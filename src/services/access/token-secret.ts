@@ -9,8 +9,9 @@
 //                        new secret. Existing tokens remain valid, because their digests are stored. They can be shown and sign tokens
 //                        again once keep() has noted them
 import { timingSafeEqual } from 'node:crypto'
-import { HintedError } from '../../base/errors.ts'
+import { HintedError, LimitError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
+import { SECRET_RENEWALS_MAX } from '../../contract/limits.ts'
 import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
 import type { TenantRecord } from '../../state/state-reader.ts'
 import type { CommonParts } from '../parts.ts'
@@ -33,7 +34,6 @@ import { TokenCodec, tokenDigest } from './tokens.ts'
 import type { TokenContent } from './tokens.ts'
 
 const EARLIER_MAC_KEY_INFO = 'insi token mac 1'
-const FORMER_COUNT_MAX = 100
 const ATTEMPTS_MAX = 10
 
 /** The secrets of the state. */
@@ -92,8 +92,12 @@ export class TokenSecret {
     await replicator.readBarrier()
     const { current, former, sealed } = this.#secrets()
     if (current === undefined) return
-    if (former.length >= FORMER_COUNT_MAX)
-      throw insiError('KEY_LIMIT_REACHED', `The secret can be renewed at most ${FORMER_COUNT_MAX} times`)
+    if (former.length >= SECRET_RENEWALS_MAX)
+      throw new LimitError(
+        'secretRenewals',
+        'KEY_LIMIT_REACHED',
+        `The secret can be renewed at most ${SECRET_RENEWALS_MAX} times`,
+      )
     const untilMs = Math.floor(Math.max(clock.nowMs(), reader.timeMs))
     const next = newSecret(random)
     const value = sealFormer([{ ...current, untilMs }, ...former], next, random)

@@ -8,10 +8,11 @@ import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import type { Config } from '../../config/config.ts'
 import { ERRORS, isErrorCode } from '../../contract/errors.ts'
 import type { ErrorCode, Fault } from '../../contract/errors.ts'
+import { KEYS_BEFORE_QUOTA_MAX, SPARE_KEYS } from '../../contract/key-quota.ts'
 import * as FIXED from '../../contract/limits.ts'
 import type { Refusal } from '../../contract/report-route.ts'
 import { READ_WAITERS_MAX } from '../../peers/replicator.ts'
-import { ALIASES_PER_TENANT_MAX } from '../../state/apply/api-keys.ts'
+import { ALIASES_PER_TENANT_MAX, keyQuotaOf } from '../../state/apply/api-keys.ts'
 import type { TenantLimits } from '../../state/commands/commands.ts'
 import { HEAP_BYTES_PER_CONNECTION, HEAP_SHARES } from '../admission/memory/client-memory.ts'
 import type { ClientMemory } from '../admission/memory/client-memory.ts'
@@ -123,6 +124,14 @@ export const LIMITS = {
     remedy: { flag: '--subs COUNT', quota: 'subscribers' },
     effect: '`SUBSCRIBER_LIMIT_EXCEEDED`',
     isCauseOf: error('SUBSCRIBER_LIMIT_EXCEEDED'),
+  },
+  apiKeys: {
+    reason: 'keys',
+    name: 'quota of API keys',
+    size: ({ quotas }) => count(keyQuotaOf(quotas)),
+    remedy: { flag: '--api-keys COUNT', quota: 'apiKeys' },
+    effect: '`KEY_LIMIT_REACHED`',
+    isCauseOf: ({ code, details }) => code === 'KEY_LIMIT_REACHED' && details?.['limit'] !== undefined,
   },
   dataRate: {
     reason: 'rate',
@@ -328,13 +337,34 @@ export const LIMITS = {
     remedy: 'none',
     effect: '`INVALID_TOPIC`',
   },
-  apiKeys: {
+  replacedKeys: {
     reason: 'size',
-    name: 'limit on the API keys of a tenant',
-    size: () => count(FIXED.KEYS_PER_TENANT_MAX),
+    name: 'limit on replaced API keys that still overlap',
+    size: () => `${count(SPARE_KEYS)}, and two for each current key`,
     remedy: 'none',
-    effect: '`KEY_LIMIT_REACHED`. Use signed tokens',
+    effect: '`KEY_LIMIT_REACHED`. Rotate without an overlap',
+  },
+  keysBeforeUpgrade: {
+    reason: 'size',
+    name: 'limit on API keys until an upgrade from 0.8.0 is confirmed',
+    size: () => count(KEYS_BEFORE_QUOTA_MAX),
+    remedy: 'none',
+    effect: '`KEY_LIMIT_REACHED`. It also counts replaced keys',
     isCauseOf: error('KEY_LIMIT_REACHED'),
+  },
+  operatorKeys: {
+    reason: 'size',
+    name: 'limit on operator keys',
+    size: () => count(FIXED.OPERATOR_KEYS_MAX),
+    remedy: 'none',
+    effect: '`KEY_LIMIT_REACHED`',
+  },
+  secretRenewals: {
+    reason: 'size',
+    name: 'limit on renewals of the secret for API keys',
+    size: () => count(FIXED.SECRET_RENEWALS_MAX),
+    remedy: 'none',
+    effect: '`KEY_LIMIT_REACHED`',
   },
   aliases: {
     reason: 'size',

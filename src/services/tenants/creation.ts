@@ -2,8 +2,11 @@
 // no token refers to. It gets its real key once it has its settings. If this node fails before that, the leader finishes the creation.
 import { must } from '../../base/assert.ts'
 import { messageOf } from '../../base/errors.ts'
+import type { Config } from '../../config/config.ts'
 import { insiError } from '../../contract/errors.ts'
-import type { CommandOf, TenantId } from '../../state/commands/commands.ts'
+import { KEYS_PER_TENANT_DEFAULT } from '../../contract/key-quota.ts'
+import type { CommandOf, TenantId, TenantLimits } from '../../state/commands/commands.ts'
+import { hasKeyQuota } from '../access/api-keys.ts'
 import type { Parts } from '../parts.ts'
 import { once } from '../requests/idempotency.ts'
 import type { Requester } from '../requests/idempotency.ts'
@@ -17,6 +20,14 @@ export const isUnfinished = ({ keyUuid }: { readonly keyUuid: string }): boolean
 
 /** The key UUID that a tenant has once it is finished. */
 export const finalKeyUuid = (keyUuid: string): string => keyUuid.replace(UNFINISHED, '')
+
+/** The limits of a new tenant. Its creation does not wait for an upgrade, so it then gets the same quota of API keys as existing ones. */
+export function defaultLimitsOf(
+  deps: Parts<'replicator'>,
+  { apiKeys, ...others }: Config['entityDefaults'],
+): TenantLimits {
+  return hasKeyQuota(deps) && apiKeys !== KEYS_PER_TENANT_DEFAULT ? { ...others, apiKeys } : others
+}
 
 export async function createTenant(
   deps: CreationDeps,

@@ -25,6 +25,7 @@ import type { CommonParts } from '../parts.ts'
 import { isRepeated, newUuid, once } from '../requests/idempotency.ts'
 import type { Requester } from '../requests/idempotency.ts'
 import { confirmChange, requireNoneHidden } from './cache-databases.ts'
+import { defaultLimitsOf } from './creation.ts'
 import type { Creators } from './creators.ts'
 import { recordAccounts } from './recorded-accounts.ts'
 
@@ -105,7 +106,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
       !differs(apiKey, entry.apiKey) &&
       !differs(wanted.flushProtection, entry.flushProtection) &&
       !differs(declarationOf(wanted).cacheBits, declarationOf(entry).cacheBits) &&
-      !names.some((one) => differs(limits[one], (entry.limits as WantedTenant['limits'])[one]))
+      !names.some((one) => differs(limits[one], entry.limits[one]))
     if (isSame) return
     throw insiError('PERMISSION_DENIED', `The configuration of the nodes declares ${name} differently. Change it there`)
   }
@@ -154,7 +155,8 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     const token = (await secret.needed()).make({ kind: 'entity', keyUuid })
     const { id, isProtected = null, limits, name } = declaration
     const overlapMs = plan.type === 'update' && chosen.type === 'set' ? (declaration.overlapMs ?? 0) : 0
-    const created = { keyUuid, scopeUuid, tokenDigest: tokenDigest(token), defaultLimits: config.entityDefaults }
+    const defaultLimits = defaultLimitsOf(deps, config.entityDefaults)
+    const created = { keyUuid, scopeUuid, tokenDigest: tokenDigest(token), defaultLimits }
     const fields = { timeMs: clock.nowMs(), name, id, limits, chosen, ...created }
     const command = { type: 'entity.declare-all', ...fields, cacheBits, isProtected, overlapMs } as const
     const result = await proposer.submit(once(requester, command))

@@ -1,6 +1,7 @@
 // The administration of tenants: creates and deletes them, and sets and shows their limits.
 import { must } from '../../base/assert.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
+import type { Config } from '../../config/config.ts'
 import { insiError } from '../../contract/errors.ts'
 import { isIssued } from '../../contract/key-shapes.ts'
 import type { Consistency } from '../../contract/route.ts'
@@ -17,7 +18,7 @@ import type { Caller } from '../requests/caller.ts'
 import { ROOT_REQUESTER, isRepeated, newUuid, once } from '../requests/idempotency.ts'
 import type { Requester } from '../requests/idempotency.ts'
 import { rejectionErrorForTarget } from '../requests/proposer.ts'
-import { createTenant, finalKeyUuid } from './creation.ts'
+import { createTenant, defaultLimitsOf, finalKeyUuid } from './creation.ts'
 
 export type TenantService = ReturnType<typeof createTenants>
 
@@ -27,7 +28,7 @@ const ROTATED_MEANWHILE =
 /** `defaultLimits` are those of new tenants. */
 export function createTenants(
   { clock, authenticator, proposer, random, reader, replicator, revocations, secret }: ApiKeyParts,
-  defaultLimits: TenantLimits,
+  defaultLimits: Config['entityDefaults'],
 ) {
   async function newTenant(name: string, requester: Requester) {
     const keyUuid = newUuid(requester, 'key', random)
@@ -59,7 +60,11 @@ export function createTenants(
     /** Creates a tenant and returns its token. Names do not have to be unique. */
     async create(name: string, requester = ROOT_REQUESTER, limits: Partial<TenantLimits> = {}): Promise<string> {
       const { token, ...tenant } = await newTenant(name, requester)
-      const command = { type: 'entity.create', ...tenant, limits: { ...defaultLimits, ...limits } } as const
+      const command = {
+        type: 'entity.create',
+        ...tenant,
+        limits: { ...defaultLimitsOf({ replicator }, defaultLimits), ...limits },
+      } as const
       await createTenant({ clock, proposer }, command, requester)
       return token
     },
