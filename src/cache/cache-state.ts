@@ -139,7 +139,7 @@ export class SharedTenants extends TenantTable {
 
   /** A tenant that is gone may still have cache entries, which have to be removed like those of a deleted one. */
   override tenant(tenantId: TenantId): TenantRecord {
-    const gone = { name: '', keyUuid: '', scopeUuid: '', limits: UNLIMITED, createdAtMs: 0, otherKeyUuids: [] }
+    const gone = { name: '', keyUuid: '', scopeUuid: '', limits: UNLIMITED, createdAtMs: 0 }
     return (
       this.#reader.tenant(tenantId) ?? {
         tenantId,

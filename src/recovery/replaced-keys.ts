@@ -28,7 +28,14 @@ export interface KeyChanges {
  * That cluster has never had a key from after the fork, so the absence of such a key does not mean that it was revoked. It is still
  * deleted if the target is a time (`isToTime`), because its own timeline may have revoked it after that time.
  */
-export function keyChanges(restored: Keys, later: Keys, forkMs: number, nowMs: number, isToTime = false): KeyChanges {
+export function keyChanges(
+  restored: Keys,
+  later: Keys,
+  forkMs: number,
+  nowMs: number,
+  isToTime = false,
+  hasQuota = false,
+): KeyChanges {
   const expiries = new Map([later.own, ...later.others].map((key) => [key.keyUuid, key.expiresAtMs || Infinity]))
   const expiryOf = ({ keyUuid }: KnownKey): number => expiries.get(keyUuid) ?? 0
   const isShared = ({ createdAtMs }: KnownKey): boolean => createdAtMs <= forkMs
@@ -36,7 +43,7 @@ export function keyChanges(restored: Keys, later: Keys, forkMs: number, nowMs: n
   const revoked = restored.others.filter(
     (key) => (isToTime || isShared(key)) && expiryOf(key) < (key.expiresAtMs || Infinity),
   )
-  const hasRoom = restored.others.length < KEYS_BEFORE_QUOTA_MAX
+  const hasRoom = hasQuota || restored.others.length < KEYS_BEFORE_QUOTA_MAX
   const isValid = (key: KnownKey): boolean => hasRoom && expiryOf(key) > nowMs
   const deleted = revoked.filter((key) => !isValid(key)).map(({ keyUuid }) => keyUuid)
   const expiring = revoked.filter(isValid).map((key) => ({ keyUuid: key.keyUuid, overlapMs: expiryOf(key) - nowMs }))

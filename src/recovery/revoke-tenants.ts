@@ -16,11 +16,11 @@ import { auditRecordsOf } from '../services/monitoring/audit.ts'
 import { encodeAuditNote } from '../services/requests/audit-note.ts'
 import type { AuditChange } from '../services/requests/audit-note.ts'
 import { planOf } from '../state/apply/declarations.ts'
-import { encodeCommand } from '../state/commands/command-codec.ts'
+import { BASE_COMMAND_VERSION, encodeCommand } from '../state/commands/command-codec.ts'
 import { ROOT_TENANT_ID } from '../state/commands/commands.ts'
 import type { Command, CommandOf } from '../state/commands/commands.ts'
 import type { StateMachine } from '../state/state-machine.ts'
-import type { StateReader, TenantRecord } from '../state/state-reader.ts'
+import type { KeyRecord, StateReader, TenantRecord } from '../state/state-reader.ts'
 import { DECLARED_KEY_NAME, isChosen } from '../state/tables/tenant-table.ts'
 import { openState } from './node-files.ts'
 import { keyChanges } from './replaced-keys.ts'
@@ -57,27 +57,28 @@ export const knownKeysOf = (reader: StateReader): KnownKeys => ({
   operatorKeyUuids: operatorKeysOf(reader).map(({ keyUuid }) => keyUuid),
 })
 
+function knownKeyOf({ createdAtMs, expiresAtMs, keyUuid, tokenDigest: digest }: KeyRecord): KnownKey {
+  return { keyUuid, digest: base64(digest), createdAtMs, expiresAtMs }
+}
+
 export function tenantKeysOf(reader: StateReader): TenantKeys[] {
-  const keyOf = (keyUuid: string): KnownKey[] => {
-    const key = reader.key(keyUuid)
-    return key
-      ? [{ keyUuid, digest: base64(key.tokenDigest), createdAtMs: key.createdAtMs, expiresAtMs: key.expiresAtMs }]
-      : []
-  }
-  return reader.listTenants(0, Infinity).flatMap(({ createdAtMs, tenantId, keyUuid, name, otherKeyUuids, status }) => {
-    const [own] = status === 'active' ? keyOf(keyUuid) : []
+  return reader.listTenants(0, Infinity).flatMap(({ createdAtMs, tenantId, keyUuid, name, status }) => {
+    const own = status === 'active' ? reader.key(keyUuid) : undefined
     return own
       ? {
           createdAtMs,
           entityId: tenantId,
           name,
           isRevoked: reader.isRevoked(tenantId),
-          own,
-          others: otherKeyUuids.flatMap(keyOf),
+          own: knownKeyOf(own),
+          others: Array.from(reader.keysOf(tenantId), knownKeyOf),
         }
       : []
   })
 }
+
+/** Only then can commands skip the limits on keys, without keeping the previous release from reading the state. */
+const hasKeyQuota = (reader: StateReader): boolean => !reader.hasFormatsOf(BASE_COMMAND_VERSION)
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
 
@@ -163,7 +164,7 @@ async function revokeKeys(
       )
     if (same?.isRevoked) await revoke(state, record, nodeId)
     const timeMs = Math.max(systemClock.nowMs(), state.timeMs)
-    let changes = same ? keyChanges(tenant, same, later.forkMs, timeMs, later.isToTime) : bySecret
+    let changes = same ? keyChanges(tenant, same, later.forkMs, timeMs, later.isToTime, hasKeyQuota(reader)) : bySecret
     // A key does not say which tenant it belongs to.
     if (!same && changes.rotation !== undefined && isAmbiguous(changes.rotation.keyUuid))
       changes = { ...changes, rotation: withNewKey(record.name, 'the Secret of another tenant has the same key') }
@@ -226,7 +227,7 @@ function changesBySecret(
   // The reconciler declares the chosen key again.
   if (key === undefined)
     return {
-      deleted: tenant.otherKeyUuids.filter((keyUuid) => isChosen(must(reader.key(keyUuid), 'a listed key exists'))),
+      deleted: Array.from(reader.keysOfKind(tenant.tenantId, 'entity').filter(isChosen), ({ keyUuid }) => keyUuid),
     }
   const isForged = codec?.isAuthentic(token) === false
   if (isForged || key.kind !== 'entity' || endedIds.has(keyIdOf(key))) return { deleted: [] }
@@ -241,9 +242,10 @@ async function changeKeys(
   nodeId: string,
 ): Promise<void> {
   const common = { timeMs, tenantId: tenant.tenantId }
+  const unchecked = hasKeyQuota(state.reader) ? { ...common, check: 'none' as const } : common
   // Only a rotation shortens the life of a key. Its real successor is unknown, so a placeholder is created and deleted.
   const shortening = expiring.flatMap((key): Command[] => [
-    { type: 'key.rotate', ...common, ...key, newKeyUuid: PLACEHOLDER_UUID, tokenDigest: NO_DIGEST },
+    { type: 'key.rotate', ...unchecked, ...key, newKeyUuid: PLACEHOLDER_UUID, tokenDigest: NO_DIGEST },
     { type: 'key.delete', ...common, keyUuid: PLACEHOLDER_UUID },
   ])
   if (shortening.length > 0) await applyAll(state, shortening, tenant.name)
@@ -256,7 +258,7 @@ async function changeKeys(
     const { digest, keyUuid: newKeyUuid, overlapMs } = rotation
     commands.push({
       type: 'key.rotate',
-      ...common,
+      ...unchecked,
       keyUuid: tenant.keyUuid,
       newKeyUuid,
       overlapMs,
@@ -285,7 +287,7 @@ async function revoke(state: StateMachine, tenant: TenantRecord, nodeId: string)
   )
 }
 
-/** The previous release knows these commands, so they do not affect which formats are kept. */
+/** These commands do not affect which formats are kept. */
 async function apply(
   state: StateMachine,
   commands: readonly Command[],

@@ -60,11 +60,11 @@ export type Change =
   | { readonly type: 'split'; readonly tenantId: TenantId }
   /** All subscription slots of the tenant were revoked. */
   | { readonly type: 'shake'; readonly tenantId: TenantId; readonly epoch: number }
-  /** One key was deleted, or the whole tenant with all of its keys. */
+  /** One key was deleted, or the whole tenant with all of its keys. `keyUuid` is null if the tenant stays, but is revoked. */
   | {
       readonly type: 'key-deleted'
       readonly tenantId: TenantId
-      readonly keyUuid: string
+      readonly keyUuid: string | null
       readonly isWholeTenant: boolean
     }
   /** A restored tenant became visible. If it replaced another one, all of that tenant's keys now belong to it. */

@@ -240,11 +240,26 @@ export class Workload {
       const overlapMs = this.#random.pick([0, 5, 500])
       tenant.lastingKeyUuids.delete(old)
       const tokenDigest = Buffer.from(newKeyUuid)
-      return { type: 'key.rotate', timeMs, tenantId, keyUuid: old, newKeyUuid, tokenDigest, overlapMs }
+      return {
+        type: 'key.rotate',
+        timeMs,
+        tenantId,
+        keyUuid: old,
+        newKeyUuid,
+        tokenDigest,
+        overlapMs,
+        ...(timeMs % 2 === 0 && { check: 'quota' }),
+      }
+    }
+    if (draw < 6 && timeMs % 3 === 0) {
+      const keyUuids = [keyUuid, ...tenant.otherKeyUuids.filter(() => this.#random.chance(0.5))]
+      return { type: 'keys.delete', timeMs, tenantId, keyUuids }
     }
     if (draw < 6) {
       return { type: 'key.delete', timeMs, tenantId, keyUuid: this.#pick([...tenant.lastingKeyUuids]) ?? keyUuid }
     }
+    if (draw < 7 && timeMs % 2 === 0)
+      return { type: 'limits.set', timeMs, tenantId, limits: { apiKeys: this.#random.pick([0, 1, 2, null]) } }
     if (draw < 7)
       return { type: 'limits.set', timeMs, tenantId, limits: { diskBytes: this.#random.pick([200, 5_000]) } }
     if (draw < 8 && timeMs % 2 === 0) return { type: 'audit.sweep', timeMs, beforeMs: timeMs - 500, countMax: 2 }
@@ -279,6 +294,7 @@ export class Workload {
       name: isAlias ? '' : 'key',
       grant: isAlias ? null : grant,
       ttlMs: isAlias ? 0 : this.#random.pick([0, 5, 500]),
+      check: this.#random.pick([undefined, 'quota', 'quota-and-name', 'none'] as const),
     }
   }
 

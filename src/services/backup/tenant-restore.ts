@@ -12,6 +12,7 @@ import { FRAME_TYPES, snapshotCorrupt } from '../../contract/frames.ts'
 import type { Frame } from '../../contract/frames.ts'
 import { CACHE_LEASE_WAIT_MS, RESTORE_SIGN_INTERVAL_MS, RESTORE_SILENCE_MS_MAX } from '../../contract/limits.ts'
 import type { BackupTenants, RestoredTenant } from '../../contract/tenant-routes.ts'
+import { VERSION_OF_0_9 } from '../../state/commands/command-codec.ts'
 import { KeptPages } from '../../state/collection-records.ts'
 import type { RestoreEnding, RestoredRecord } from '../../state/commands/command-kinds.ts'
 import type { TenantId } from '../../state/commands/commands.ts'
@@ -152,7 +153,10 @@ export class TenantRestoreService {
     const what = Buffer.from(JSON.stringify([request, manifest]))
     const { tenantId, isRestored, token } = await tenants.beginRestore(name, requiringSame(requester, what))
     const copy = new TenantCopy(this.#deps, source.tenantId, isRestored ? null : tenantId)
-    const { limits } = replaced ?? source
+    const { limits: wanted } = replaced ?? source
+    // A new tenant has only its own API key, so it can do without the quota for keys until the cluster supports that.
+    const { apiKeys: _apiKeys, ...older } = wanted
+    const limits = replicator.channel.commandVersion >= VERSION_OF_0_9 ? wanted : older
     try {
       // Another restore may have given the live tenant a new ID before this one began.
       await replicator.readBarrier()

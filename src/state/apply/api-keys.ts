@@ -1,6 +1,5 @@
 // The commands for a tenant's additional keys: aliases, which may do everything that its own key may do, and keys with a grant. They all
 // share the tenant's data, limits and usage.
-import { assert } from '../../base/assert.ts'
 import { expiryOf, isExpired } from '../../base/expiry.ts'
 import {
   KEYS_BEFORE_QUOTA_MAX,
@@ -42,13 +41,12 @@ export function applyKeyCreate(tx: EntryContext, command: CommandOf<'key.create'
   const { tenants } = tx.tables
   const tenant = tenants.activeTenant(tenantId)
   if (tenant === undefined) return rejected('ENTITY_NOT_FOUND')
-  if (tenants.key(keyUuid) !== undefined) {
-    return tenant.otherKeyUuids.includes(keyUuid) ? accepted(tx.index) : rejected('KEY_EXISTS')
-  }
+  const known = tenants.key(keyUuid)
+  if (known !== undefined) return isOtherKeyOf(tenant, known) ? accepted(tx.index) : rejected('KEY_EXISTS')
   const kind = grant === null ? 'alias' : 'key'
   const isLive = (key: KeyRecord): boolean => !isExpired(key.expiresAtMs, tx.timeMs)
   if (check === 'quota-and-name' && tenants.keysNamed(tenantId, name).some(isLive)) return rejected('KEY_NAME_TAKEN')
-  if (kind === 'alias' && tenants.otherKeys(tenant, 'alias').toArray().length >= ALIASES_PER_TENANT_MAX)
+  if (kind === 'alias' && tenants.keysOfKind(tenantId, 'alias').toArray().length >= ALIASES_PER_TENANT_MAX)
     return rejected('ALIAS_LIMIT_REACHED')
   // Operator keys, revocations and notes are keys of root, and its quota must not be in their way.
   const isRecordOfRoot = check === undefined && tenantId === ROOT_TENANT_ID && hasFeature(tx, 'commandsOf09')
@@ -56,13 +54,11 @@ export function applyKeyCreate(tx: EntryContext, command: CommandOf<'key.create'
     return rejected('KEY_LIMIT_REACHED', check && { limit: keyQuotaOf(tenant.limits) })
   const times = { createdAtMs: tx.timeMs, lastUsedAtMs: 0, expiresAtMs: expiryOf(ttlMs, tx.timeMs), ttlMs }
   tenants.putKey(tx, { keyUuid, tenantId, kind, name, grant, ...times, tokenDigest: Buffer.from(tokenDigest) })
-  tenants.putTenant(tx, withOthers(tenant, [...tenant.otherKeyUuids, keyUuid]))
+  tenants.updateKeyList(tx, tenant)
   const revoked = tenants.tenantsNamed(name).find((one) => revocationOf(one) === keyUuid)
-  if (revoked !== undefined) {
-    // This ends its streams.
-    for (const one of [revoked.keyUuid, ...revoked.otherKeyUuids])
-      tx.changes.add({ type: 'key-deleted', tenantId: revoked.tenantId, keyUuid: one, isWholeTenant: false })
-  }
+  // This ends its streams.
+  if (revoked !== undefined)
+    tx.changes.add({ type: 'key-deleted', tenantId: revoked.tenantId, keyUuid: null, isWholeTenant: false })
   return accepted(tx.index)
 }
 
@@ -86,14 +82,10 @@ export function applyKeyRotate(tx: EntryContext, command: CommandOf<'key.rotate'
     return rejected('KEY_LIMIT_REACHED')
   const times = { createdAtMs: tx.timeMs, lastUsedAtMs: 0, expiresAtMs: expiryOf(old.ttlMs, tx.timeMs) }
   tenants.putKey(tx, { ...old, ...times, keyUuid: newKeyUuid, tokenDigest: Buffer.from(tokenDigest) })
-  const isOwn = tenant.keyUuid === keyUuid
-  const others = tenant.otherKeyUuids.filter((other) => other !== keyUuid)
-  if (!isOwn) others.push(newKeyUuid)
-  if (overlapMs > 0) {
-    tenants.putKey(tx, ending)
-    others.push(keyUuid)
-  } else removeKey(tx, old)
-  tenants.putTenant(tx, withOthers({ ...tenant, keyUuid: isOwn ? newKeyUuid : tenant.keyUuid }, others))
+  if (overlapMs > 0) tenants.putKey(tx, ending)
+  else removeKey(tx, old)
+  if (tenant.keyUuid === keyUuid) tenants.putTenant(tx, { ...tenant, keyUuid: newKeyUuid })
+  else tenants.updateKeyList(tx, tenant)
   return accepted(tx.index)
 }
 
@@ -102,15 +94,9 @@ export function applyKeyDelete(tx: EntryContext, { tenantId, keyUuid }: CommandO
   const { tenants } = tx.tables
   const tenant = tenants.activeTenant(tenantId)
   const key = tenants.key(keyUuid)
-  if (key === undefined || tenant?.otherKeyUuids.includes(keyUuid) !== true) return rejected('API_KEY_NOT_FOUND')
+  if (key === undefined || tenant === undefined || !isOtherKeyOf(tenant, key)) return rejected('API_KEY_NOT_FOUND')
   removeKey(tx, key)
-  tenants.putTenant(
-    tx,
-    withOthers(
-      tenant,
-      tenant.otherKeyUuids.filter((other) => other !== keyUuid),
-    ),
-  )
+  tenants.updateKeyList(tx, tenant)
   return accepted(tx.index)
 }
 
@@ -168,7 +154,6 @@ function removeKey(tx: EntryContext, { tenantId, keyUuid }: KeyRecord): void {
   tx.changes.add({ type: 'key-deleted', tenantId, keyUuid, isWholeTenant: false })
 }
 
-function withOthers(tenant: TenantRecord, otherKeyUuids: readonly string[]): TenantRecord {
-  assert(new Set(otherKeyUuids).size === otherKeyUuids.length, 'each key is listed once')
-  return { ...tenant, otherKeyUuids: otherKeyUuids.toSorted() }
+function isOtherKeyOf(tenant: TenantRecord, { keyUuid, tenantId }: KeyRecord): boolean {
+  return tenantId === tenant.tenantId && keyUuid !== tenant.keyUuid
 }

@@ -3,6 +3,7 @@
 import { must } from '../../base/assert.ts'
 import { accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult, TenantId, TenantLimits } from '../commands/commands.ts'
+import { compareTexts } from '../tables/staged-map.ts'
 import { CHOSEN_KEY_NAME, DECLARED_KEY_NAME, GUESSABLE_KEY_NAME, isChosen } from '../tables/tenant-table.ts'
 import type { KeyRecord, TenantRecord } from '../tables/tenant-table.ts'
 import { applyKeyDelete, isKeyLimitReached } from './api-keys.ts'
@@ -29,6 +30,7 @@ interface Tenants {
   key(keyUuid: string): KeyRecord | undefined
   tenantsNamed(name: string): TenantRecord[]
   chosenKey(digest: Uint8Array): KeyRecord | undefined
+  keysOfKind(tenantId: TenantId, kind: 'entity'): IteratorObject<KeyRecord>
 }
 
 /** What a declaration does. For `refused`, `others` are the tenants that are in its way. */
@@ -108,7 +110,7 @@ export function applyTenantDeclare(
     const { digest, isGuessable, keyUuid } = newKey
     const key = tenantKeyOf({ ...current(), keyUuid, createdAtMs: tx.timeMs }, digest)
     tenants.putKey(tx, { ...key, name: isGuessable ? GUESSABLE_KEY_NAME : CHOSEN_KEY_NAME })
-    tenants.putTenant(tx, { ...current(), otherKeyUuids: [...current().otherKeyUuids, keyUuid].toSorted() })
+    tenants.updateKeyList(tx, current())
   }
   return accepted(tx.index, { entityId: tenantId })
 }
@@ -118,6 +120,8 @@ function ownerOf(tenants: Tenants, key: KeyRecord | undefined): TenantRecord | u
   return tenant?.status === 'active' ? tenant : undefined
 }
 
-function chosenKeysOf(tenants: Tenants, { otherKeyUuids }: TenantRecord): KeyRecord[] {
-  return otherKeyUuids.flatMap((keyUuid) => tenants.key(keyUuid) ?? []).filter(isChosen)
+/** The state's hash depends on their order. */
+function chosenKeysOf(tenants: Tenants, { tenantId }: TenantRecord): KeyRecord[] {
+  const keys = tenants.keysOfKind(tenantId, 'entity').filter(isChosen).toArray()
+  return keys.sort((one, other) => compareTexts(one.keyUuid, other.keyUuid))
 }

@@ -73,7 +73,10 @@ async function replace(tx: EntryContext, live: TenantRecord, restored: TenantRec
   const forgottenThroughMs = await newestResultMs(tx, live.tenantId)
   const moveKey = (keyUuid: string, to: TenantId): void =>
     tenants.putKey(tx, { ...must(tenants.key(keyUuid), 'an entity has its keys'), tenantId: to })
-  for (const keyUuid of [live.keyUuid, ...live.otherKeyUuids]) moveKey(keyUuid, tenantId)
+  for (const keyUuid of [live.keyUuid, ...tenants.otherKeyUuids(live)]) {
+    moveKey(keyUuid, tenantId)
+    await tx.writes.pause()
+  }
   moveKey(restored.keyUuid, live.tenantId)
   tenants.putTenant(tx, { ...live, tenantId, scopeUuid })
   tenants.putTenant(tx, {

@@ -5,6 +5,7 @@ import { PREFIXES, tenantRange } from '../../storage/keyspace.ts'
 import type { ForEachKind, KeyRange, RecordKind } from '../../storage/keyspace.ts'
 import { accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult, TenantId } from '../commands/commands.ts'
+import { hasFeature } from '../formats.ts'
 import { DEFAULT_SETTINGS } from '../tables/tenant-table.ts'
 import type { KeyRecord, TenantRecord } from '../tables/tenant-table.ts'
 import { applyKeyDelete } from './api-keys.ts'
@@ -67,7 +68,6 @@ export function applyTenantCreate(tx: EntryContext, command: CommandOf<'entity.c
     status: 'active',
     limits,
     createdAtMs: command.timeMs,
-    otherKeyUuids: [],
     ...DEFAULT_SETTINGS,
   }
   tenants.putTenant(tx, tenant)
@@ -96,11 +96,19 @@ export async function applyTenantPurge(tx: EntryContext, command: CommandOf<'ent
   const tenant = tenants.tenant(command.tenantId)
   if (tenant === undefined) return accepted(tx.index, { removedCount: 0, done: true })
   if (tenant.status !== 'deleting') return rejected('ENTITY_NOT_FOUND')
-  const removedCount = await removeData(tx, command.tenantId, command.countMax)
+  let removedCount = await removeData(tx, command.tenantId, command.countMax)
+  if (hasFeature(tx, 'commandsOf09')) {
+    const keys = tenants
+      .otherKeys(tenant)
+      .take(command.countMax - removedCount)
+      .toArray()
+    for (const { keyUuid } of keys) tenants.deleteKey(tx, keyUuid)
+    removedCount += keys.length
+  }
   if (removedCount === command.countMax || tx.writes.isEntryFull)
     return accepted(tx.index, { removedCount, done: false })
   tx.tables.removeRows(tx, tenant.tenantId)
-  for (const keyUuid of tenant.otherKeyUuids) tenants.deleteKey(tx, keyUuid)
+  for (const keyUuid of tenants.otherKeyUuids(tenant)) tenants.deleteKey(tx, keyUuid)
   tenants.deleteKey(tx, tenant.keyUuid)
   tenants.deleteTenant(tx, tenant.tenantId)
   return accepted(tx.index, { removedCount, done: true })

@@ -2,6 +2,7 @@
 // damaged values are replaced with a marker, and everything derived from the records (usage, indexes, sums) is recomputed. The result
 // then differs from the state of other members, so it must only be used on a node that has no others.
 import { must } from '../../base/assert.ts'
+import { KEYS_BEFORE_QUOTA_MAX } from '../../contract/key-quota.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
 import {
   DATA_KEY_OFFSET,
@@ -376,28 +377,35 @@ const NO_DIGEST = Buffer.alloc(32)
 /** Copies tenants, keys, and the tenant rows that cannot be recomputed. */
 async function salvageTenants(from: RecordSource, state: SalvagedState, report: SalvageReport): Promise<void> {
   const { tenants } = state.tables
-  const tenantIds = new Set<TenantId>()
+  /** The keys that each sound record of a tenant lists. */
+  const lists = new Map<TenantId, readonly string[]>()
+  const damagedKeyUuids: string[] = []
   const damagedIds = new Set<TenantId>()
   const keys: KeyRecord[] = []
   for await (const entry of entriesOf(from, prefixRange(PREFIXES.entity))) {
     const tenantId = tenantIdOfKey(entry.key)
-    if (!succeeds(() => tenants.loadTenant(entry.key, entry.value))) {
+    if (!succeeds(() => lists.set(tenantId, tenants.loadTenant(entry.key, entry.value)))) {
       damagedIds.add(tenantId)
       continue
     }
     if (tenants.tenant(tenantId)?.hasStrictTokens === true) addFeature(state, 'strictTokens')
-    tenantIds.add(tenantId)
+    if (tenants.tenant(tenantId)?.limits.apiKeys !== undefined) addFeature(state, 'commandsOf09')
     state.reserve(tenantId)
     await state.put(entry)
   }
   for await (const entry of entriesOf(from, prefixRange(PREFIXES.apiKey))) {
-    if (!succeeds(() => tenants.loadKey(entry.key, entry.value))) continue
-    keys.push(must(tenants.key(entry.key.subarray(1).toString('utf8')), 'the key was loaded just now'))
+    const keyUuid = entry.key.subarray(1).toString('utf8')
+    if (!succeeds(() => tenants.loadKey(entry.key, entry.value))) {
+      damagedKeyUuids.push(keyUuid)
+      continue
+    }
+    keys.push(must(tenants.key(keyUuid), 'the key was loaded just now'))
     await state.put(entry)
   }
-  for (const tenantId of tenantIds) restoreKeys(tenantId, state)
+  for (const [tenantId, listed] of lists) restoreKeys(tenantId, listed, state)
+  for (const keyUuid of damagedKeyUuids) if (tenants.key(keyUuid) === undefined) report.lost(`the API key ${keyUuid}`)
   const orphans = Map.groupBy(
-    keys.filter((key) => !tenantIds.has(key.tenantId)),
+    keys.filter((key) => !lists.has(key.tenantId)),
     ({ tenantId }) => tenantId,
   )
   for (const [tenantId, owned] of orphans) restoreEntity(tenantId, owned, state, report)
@@ -422,17 +430,20 @@ function succeeds(load: () => void): boolean {
   )
 }
 
-function restoreKeys(tenantId: TenantId, { tables, tx }: SalvagedState): void {
+function restoreKeys(tenantId: TenantId, listed: readonly string[], state: SalvagedState): void {
+  const { tables, tx } = state
   const tenant = tables.tenants.tenant(tenantId)
   if (tenant === undefined) return
   // Root's key is in the configuration, but its aliases are stored like all others.
   const ownKeyUuids = tenantId === ROOT_TENANT_ID ? [] : [tenant.keyUuid]
-  for (const keyUuid of [...ownKeyUuids, ...tenant.otherKeyUuids]) {
+  for (const keyUuid of [...ownKeyUuids, ...listed]) {
     if (tables.tenants.key(keyUuid) !== undefined) continue
     const key = tenantKeyOf({ ...tenant, keyUuid }, NO_DIGEST)
     // Tokens contain their kind. If the lost key was not an alias, its token is rejected, because the key's grant is unknown.
     tables.tenants.putKey(tx, keyUuid === tenant.keyUuid ? key : { ...key, kind: 'alias' })
   }
+  const { current, replaced } = tables.tenants.keyCounts(tenant)
+  if (current + replaced > listed.length) addFeature(state, 'commandsOf09')
 }
 
 function restoreEntity(
@@ -444,6 +455,8 @@ function restoreEntity(
   const name = tenantId === ROOT_TENANT_ID ? 'root' : `salvaged-${tenantId}`
   const keyUuid = keys.find((key) => key.kind === 'entity' && key.expiresAtMs === 0 && !isChosen(key))?.keyUuid ?? ''
   state.reserve(tenantId)
+  // The tenant's own key and a chosen one can exceed the limit.
+  if (keys.length > KEYS_BEFORE_QUOTA_MAX + 2) addFeature(state, 'commandsOf09')
   state.tables.tenants.putTenant(state.tx, {
     tenantId,
     name,
@@ -453,7 +466,6 @@ function restoreEntity(
     status: 'active',
     limits: UNLIMITED,
     createdAtMs: state.applied.timeMs,
-    otherKeyUuids: keys.flatMap((key) => (key.keyUuid === keyUuid ? [] : [key.keyUuid])).sort(),
     ...DEFAULT_SETTINGS,
     // A cache would hide durable keys from Redis clients.
     cacheBits: 0,

@@ -44,7 +44,7 @@ export class SalvagedState {
   get tx(): EntryContext {
     const changes = new ChangeCollector(null)
     const counts = { evictionCount: 0, readBytes: 0, isCacheFull: false }
-    return { ...this.applied, writes: this.#writes, tables: this.tables, changes, ...counts }
+    return { ...this.applied, format: this.format, writes: this.#writes, tables: this.tables, changes, ...counts }
   }
 
   get(key: Buffer): Buffer | undefined {

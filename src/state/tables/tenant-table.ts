@@ -12,6 +12,7 @@ import type { TenantId } from '../commands/commands.ts'
 import { countedList, payloadOf, shortBytes, shortText, uint16, uint32, uint48 } from '../commands/fixed-size-fields.ts'
 import { allLimits, grantOrNull } from '../commands/tenant-codec.ts'
 import { DEFAULT_CACHE_BITS } from '../database-keys.ts'
+import { hasFeature } from '../formats.ts'
 import type { EntryWrites } from '../pending-writes.ts'
 import { KeyIndex } from './key-index.ts'
 import type { KeyCounts, KeySearch } from './key-index.ts'
@@ -28,7 +29,7 @@ const tenantFields = struct({
   /** During a restore, the time of the latest progress. */
   createdAtMs: uint48,
   limits: allLimits,
-  /** UUIDs of the tenant's keys in addition to `keyUuid`, sorted. */
+  /** UUIDs of the tenant's keys in addition to `keyUuid`, sorted, for 0.8.0. Empty if it was written in the format `commandsOf09`. */
   otherKeyUuids: countedList(uint16, shortText),
   /** The databases in which Redis clients use the cache. See bitsOfDatabases(). */
   cacheBits: added(uint16, DEFAULT_CACHE_BITS),
@@ -41,7 +42,7 @@ const tenantFields = struct({
 })
 export const tenantPayload = payloadOf('an entity record', tenantFields)
 
-export interface TenantRecord extends ValueOf<typeof tenantFields> {
+export interface TenantRecord extends Omit<ValueOf<typeof tenantFields>, 'otherKeyUuids'> {
   readonly tenantId: TenantId
 }
 
@@ -106,9 +107,10 @@ const ROOT: TenantRecord = {
   status: 'active',
   limits: UNLIMITED,
   createdAtMs: 0,
-  otherKeyUuids: [],
   ...DEFAULT_SETTINGS,
 }
+
+type FormattedWrites = EntryWrites & { readonly format: number }
 
 export class TenantTable {
   readonly #tenants = new StagedMap<TenantId, TenantRecord>()
@@ -138,11 +140,13 @@ export class TenantTable {
     this.#tenants.commit()
   }
 
-  /** Loads a record from the store on startup. Throws InsiError RECORD_CORRUPT. */
-  loadTenant(key: Buffer, value: Buffer): void {
+  /** Loads a record from the store on startup, and returns the keys that it lists. Throws InsiError RECORD_CORRUPT. */
+  loadTenant(key: Buffer, value: Buffer): readonly string[] {
     const tenantId = tenantIdOfKey(key)
-    this.#tenants.set(tenantId, { tenantId, ...tenantPayload.decode(decodeRecord(key, value).payload) })
+    const { otherKeyUuids, ...tenant } = tenantPayload.decode(decodeRecord(key, value).payload)
+    this.#tenants.set(tenantId, { tenantId, ...tenant })
     this.commit()
+    return otherKeyUuids
   }
 
   loadKey(key: Buffer, value: Buffer): void {
@@ -178,8 +182,18 @@ export class TenantTable {
   }
 
   /** Without the tenant's own key. Change no key while you iterate. */
-  otherKeys({ keyUuid, tenantId }: TenantRecord, kind?: KeyKind): IteratorObject<KeyRecord> {
-    return this.#index.find(kind ? { tenantId, kind } : { tenantId }).filter((key) => key.keyUuid !== keyUuid)
+  otherKeys({ keyUuid, tenantId }: TenantRecord): IteratorObject<KeyRecord> {
+    return this.#index.find({ tenantId }).filter((key) => key.keyUuid !== keyUuid)
+  }
+
+  /** Those of one kind. */
+  keysOfKind(tenantId: TenantId, kind: KeyKind): IteratorObject<KeyRecord> {
+    return this.#index.find({ tenantId, kind }).filter((key) => key.keyUuid !== this.tenant(tenantId)?.keyUuid)
+  }
+
+  /** Sorted. 0.8.0 changes keys in this order, and the state's hash depends on it. */
+  otherKeyUuids(tenant: TenantRecord): string[] {
+    return Array.from(this.otherKeys(tenant), ({ keyUuid }) => keyUuid).sort()
   }
 
   /** Only keys with a grant. */
@@ -202,10 +216,21 @@ export class TenantTable {
     return this.#byDigest.find(hexOf(digest)).find(({ tenantId }) => this.activeTenant(tenantId) !== undefined)
   }
 
-  putTenant(tx: EntryWrites, tenant: TenantRecord): void {
+  /** Call this after the changes to its keys. */
+  putTenant(tx: FormattedWrites, tenant: TenantRecord): void {
     const key = tenantKey(tenant.tenantId)
-    tx.writes.put(key, encodeRecord(key, tx.index, 0, tenantPayload.encode(tenant)), tx.writes.get(key))
+    const otherKeyUuids = hasFeature(tx, 'commandsOf09') ? [] : this.otherKeyUuids(tenant)
+    const payload = tenantPayload.encode({ ...tenant, otherKeyUuids })
+    tx.writes.put(key, encodeRecord(key, tx.index, 0, payload), tx.writes.get(key))
     this.#tenants.set(tenant.tenantId, tenant)
+  }
+
+  /** Call this after keys were added or deleted. A stored list is never outdated, because a salvage would bring deleted keys back. */
+  updateKeyList(tx: FormattedWrites, tenant: TenantRecord): void {
+    const key = tenantKey(tenant.tenantId)
+    const isListed = (record: Buffer | undefined): boolean =>
+      record !== undefined && tenantPayload.decode(decodeRecord(key, record).payload).otherKeyUuids.length > 0
+    if (!hasFeature(tx, 'commandsOf09') || isListed(tx.writes.get(key))) this.putTenant(tx, tenant)
   }
 
   deleteTenant(tx: EntryWrites, tenantId: TenantId): void {

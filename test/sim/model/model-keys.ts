@@ -65,14 +65,22 @@ export class ModelKeys {
   }
 
   create(tenant: ModelTenant, { index, timeMs }: ModelStep, command: CommandOf<'key.create'>): CommandResult {
-    const { grant, keyUuid, name, ttlMs } = command
+    const { check, grant, keyUuid, name, ttlMs } = command
     const others = tenant.profile.otherKeyUuids
     if (this.#keys.has(keyUuid)) {
       return others.includes(keyUuid) ? { ok: true, revision: index } : rejection('KEY_EXISTS')
     }
     const kind = grant === null ? 'alias' : 'key'
+    const keys = others.map((other) => this.#keys.get(other)!)
+    const isTaken = keys.some((key) => key.kind === 'key' && key.name === name && !isOver(key.expiresAtMs, timeMs))
+    if (check === 'quota-and-name' && isTaken) return rejection('KEY_NAME_TAKEN')
     const aliasCount = others.filter((other) => this.#keys.get(other)?.kind === 'alias').length
     if (kind === 'alias' && aliasCount === ALIASES_MAX) return rejection('ALIAS_LIMIT_REACHED')
+    // The simulation has too few keys for the default quota, and for the limits on rotations.
+    const limit = tenant.profile.limits.apiKeys ?? Infinity
+    const currentCount = keys.filter((key) => key.expiresAtMs === (key.ttlMs && key.createdAtMs + key.ttlMs)).length
+    if (check !== 'none' && (check !== undefined || tenant.tenantId !== 0) && currentCount >= limit)
+      return { ok: false, code: 'KEY_LIMIT_REACHED', ...(check && { details: { limit } }) }
     const times = { createdAtMs: timeMs, expiresAtMs: ttlMs === 0 ? 0 : timeMs + ttlMs, usedAtMs: 0, ttlMs }
     this.#keys.set(keyUuid, { tenantId: tenant.tenantId, kind, name, grant: JSON.stringify(grant), ...times })
     listKeys(tenant, [...others, keyUuid])
@@ -128,6 +136,13 @@ export class ModelKeys {
       if (key.tenantId === one) this.#keys.set(keyUuid, { ...key, tenantId: other })
       if (key.tenantId === other) this.#keys.set(keyUuid, { ...key, tenantId: one })
     }
+  }
+
+  /** Removes the oldest keys of a deleted tenant, but not its own. Returns their number. */
+  purge(tenant: ModelTenant, step: ModelStep, countMax: number): number {
+    const createdAtMs = (keyUuid: string): number => this.#keys.get(keyUuid)!.createdAtMs
+    const oldest = tenant.profile.otherKeyUuids.toSorted((one, other) => createdAtMs(one) - createdAtMs(other))
+    return oldest.slice(0, countMax).filter((keyUuid) => this.remove(tenant, step, keyUuid).ok).length
   }
 
   forget(tenantId: TenantId): void {

@@ -167,6 +167,7 @@ function factsOfModel(tenant: ModelTenant, timeMs: number): TenantFacts {
   const { trimmedThrough, lastEventId } = tenant.window
   return {
     ...tenant.profile,
+    otherKeyUuids: tenant.isActive ? tenant.profile.otherKeyUuids : [],
     usage: {
       diskBytes: tenant.usedBytes('value'),
       memoryBytes: tenant.usedBytes('cache'),
@@ -185,6 +186,7 @@ function factsOfReader(reader: StateReader, tenantId: TenantId): TenantFacts | n
   if (tenant === undefined) return null
   return {
     ...tenant,
+    otherKeyUuids: Array.from(reader.keysOf(tenantId), ({ keyUuid }) => keyUuid).sort(byText),
     usage: reader.usage(tenantId),
     window: reader.eventWindow(tenantId),
     epoch: reader.subscriptionEpoch(tenantId),

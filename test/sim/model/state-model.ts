@@ -99,6 +99,7 @@ export class StateModel {
   timeMs = 0
   #nextTenantId = ROOT_TENANT_ID + 1
   #nextEventId = 1
+  #hasCommandsOf09 = false
 
   /** Applies the entry at `index`. `data` is null if it is not a command. */
   apply(index: number, data: Uint8Array | null): ModelOutcome {
@@ -108,6 +109,7 @@ export class StateModel {
     const step: ModelStep = { index, timeMs: this.timeMs, nextEventId, writes: [], events: [], situations: [] }
     if (data === null) return { ...step, command, result: undefined }
     if (command === undefined) return { ...step, command, result: rejection('COMMAND_UNKNOWN') }
+    this.#hasCommandsOf09 ||= data[0] === 13
     const tenant = this.#tenantShortOfRoom(command, data.length)
     if (tenant !== undefined) this.#sweep(step, tenant, ROOM_SWEEP_COUNT)
     const result = this.#evaluate(step, command)
@@ -412,6 +414,7 @@ export class StateModel {
     }
     removedCount += tenant.events.splice(0, countMax - removedCount).length
     removedCount += tenant.results.remove(countMax - removedCount)
+    if (this.#hasCommandsOf09) removedCount += this.keys.purge(tenant, step, countMax - removedCount)
     if (removedCount === countMax) return { ok: true, revision: step.index, removedCount, done: false }
     step.situations.push('entity purged')
     this.tenants.delete(tenant.tenantId)

@@ -156,7 +156,6 @@ export class RateCluster {
         eventRequestsPerSecond: limit,
       },
       createdAtMs: 0,
-      otherKeyUuids: [],
       cacheBits: 2,
       isProtected: false,
       notifyBits: 0,

@@ -343,7 +343,11 @@ export class WatchService {
   }
 
   #onKeyDeleted({ tenantId, isWholeTenant, keyUuid }: Extract<Change, { readonly type: 'key-deleted' }>): void {
-    this.#close(tenantId, STREAM_ENDS.keyDeleted, (watcher) => isWholeTenant || watcher.keyUuid === keyUuid)
+    this.#close(
+      tenantId,
+      STREAM_ENDS.keyDeleted,
+      (watcher) => isWholeTenant || keyUuid === null || watcher.keyUuid === keyUuid,
+    )
     if (isWholeTenant) this.#window.forget(tenantId)
   }
 

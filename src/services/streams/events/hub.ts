@@ -226,7 +226,7 @@ export class EventHub {
         this.closeTenant(
           change.tenantId,
           STREAM_ENDS.keyDeleted,
-          ({ request }) => change.isWholeTenant || request.keyUuid === change.keyUuid,
+          ({ request }) => change.isWholeTenant || change.keyUuid === null || request.keyUuid === change.keyUuid,
         )
         break
       case 'entity-restored':

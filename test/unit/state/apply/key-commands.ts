@@ -27,11 +27,13 @@ export function keyCommands({ timeMs, tenantId, keyUuid }: Parts): fc.Arbitrary<
   const target = { timeMs, tenantId, keyUuid }
   const type = <const Type extends string>(name: Type): fc.Arbitrary<Type> => fc.constant(name)
   const name = fc.constant('key')
+  const check = fc.constantFrom(undefined, 'quota', 'quota-and-name', 'none')
   const sessionId = fc.constantFrom(1, 2, 3).map((byte) => Buffer.alloc(16, byte))
   return fc.oneof(
-    fc.record({ type: type('key.create'), ...target, tokenDigest, name, grant, ttlMs: durationMs }),
-    fc.record({ type: type('key.rotate'), ...target, newKeyUuid: keyUuid, tokenDigest, overlapMs: durationMs }),
+    fc.record({ type: type('key.create'), ...target, tokenDigest, name, grant, ttlMs: durationMs, check }),
+    fc.record({ type: type('key.rotate'), ...target, newKeyUuid: keyUuid, tokenDigest, overlapMs: durationMs, check }),
     fc.record({ type: type('key.delete'), ...target }),
+    fc.record({ type: type('keys.delete'), timeMs, tenantId, keyUuids: fc.array(keyUuid) }),
     fc.record({ type: type('keys.used'), timeMs, keyUuids: fc.array(keyUuid) }),
     fc.record({ type: type('session.end'), timeMs, tenantId, sessionId }),
   )

@@ -62,7 +62,6 @@ test('all keys of a replaced tenant lead to the restored data, and the old data 
   expect(state.reader.tenant(RESTORED)).toMatchObject({
     name: 'name-of-live',
     keyUuid: 'live',
-    otherKeyUuids: ['alias'],
     cacheBits: 2,
     isProtected: false,
     notifyBits: 0,

@@ -56,7 +56,6 @@ describe('tenants', () => {
       status: 'active',
       limits: { ...UNLIMITED, diskBytes: 5 },
       createdAtMs: 1000,
-      otherKeyUuids: [],
       cacheBits: 2,
       isProtected: false,
       notifyBits: 0,
@@ -122,7 +121,7 @@ describe('aliases', () => {
 
   test('an alias is a key of its tenant', async () => {
     await state.applyAll(createAlias(1, 'b'), createAlias(1, 'a'))
-    expect(state.reader.tenant(1)?.otherKeyUuids).toEqual(['a', 'b'])
+    expect(Array.from(state.reader.keysOf(1), ({ keyUuid }) => keyUuid)).toEqual(['a', 'b'])
     expect(state.reader.key('a')).toEqual({
       keyUuid: 'a',
       tenantId: 1,

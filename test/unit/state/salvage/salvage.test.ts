@@ -303,19 +303,30 @@ describe('a damaged internal record', () => {
     expect(await state.apply(deletion)).toMatchObject({ ok: true })
   })
 
+  test('of a key is reported once tenants no longer list their keys, and no deleted key comes back', async () => {
+    const driver = await StateDriver.open(stores)
+    const deletion = { type: 'keys.delete', timeMs: 0, tenantId: TENANT, keyUuids: ['alias'] } as const
+    await driver.applyAll(createAlias(TENANT, 'lost'), createAlias(TENANT, 'kept'), deletion)
+    damaged = stores.current()
+    await damage(authKey('lost'))
+    const { state, report } = await salvaged()
+    expect(report.losses).toEqual([expect.stringContaining('the API key lost')])
+    expect([...state.reader.keysOf(TENANT)]).toMatchObject([{ keyUuid: 'kept' }])
+  })
+
   test('of a tenant is recreated from its keys, without its name and limits', async () => {
     await damage(tenantKey(TENANT))
     const { state, report } = await salvaged()
     expect(report.losses).toEqual([expect.stringContaining('the name and limits of entity 1')])
     expect(state.reader.tenant(TENANT)).toMatchObject({
       keyUuid: 'tenant',
-      otherKeyUuids: ['alias'],
       cacheBits: 0,
       isProtected: false,
       notifyBits: 0,
       hasStrictTokens: false,
       name: 'salvaged-1',
     })
+    expect([...state.reader.keysOf(TENANT)]).toMatchObject([{ keyUuid: 'alias' }])
     expect(state.value('a', TENANT)).toBe('one')
     expect(await state.apply(createTenant('next'))).toMatchObject({ entityId: TENANT + 1 })
   })

@@ -48,6 +48,25 @@ test('the values are always complete and sorted', () => {
   )
 })
 
+test('thousands of values can be read from any place while they come and go', () => {
+  const map = new StagedMap<number, number>()
+  const view = new SortedView(map, { includes: () => true, compare: (one, other) => one - other })
+  for (const isKept of [() => true, (value: number) => value < 300 || value % 700 === 0, () => false]) {
+    for (let key = 0; key < 3_000; key += 1) {
+      const value = (key * 7_919) % 3_000
+      if (isKept(value)) map.set(key, value)
+      else map.delete(key)
+    }
+    view.update()
+    map.commit()
+    const all = [...map.committedValues()].sort((one, other) => one - other)
+    for (const start of [0, 127, 128, 299, 300, 2_999, 3_000]) {
+      expect([...view.from((value) => value < start)]).toEqual(all.filter((value) => value >= start))
+      expect(view.slice(start, 500)).toEqual(all.slice(start, start + 500))
+    }
+  }
+})
+
 test('two values can swap their positions', () => {
   const map = new StagedMap<string, string>()
   const view = new SortedView(map, {
