@@ -4,6 +4,7 @@ import { UNLIMITED } from '../../contract/limits.ts'
 import { createdAtMsOfResult, resultKey } from '../../storage/keyspace.ts'
 import { accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult, TenantId } from '../commands/commands.ts'
+import { hasFeature } from '../formats.ts'
 import type { TenantRecord } from '../tables/tenant-table.ts'
 import type { EntryContext } from './entry-context.ts'
 import { cellOf, writeRecord } from './records.ts'
@@ -73,7 +74,11 @@ async function replace(tx: EntryContext, live: TenantRecord, restored: TenantRec
   const forgottenThroughMs = await newestResultMs(tx, live.tenantId)
   const moveKey = (keyUuid: string, to: TenantId): void =>
     tenants.putKey(tx, { ...must(tenants.key(keyUuid), 'an entity has its keys'), tenantId: to })
-  for (const keyUuid of [live.keyUuid, ...tenants.otherKeyUuids(live)]) {
+  // The indexes take keys fastest in their own order.
+  const others = hasFeature(tx, 'commandsOf09')
+    ? Array.from(tenants.otherKeys(live), ({ keyUuid }) => keyUuid)
+    : tenants.otherKeyUuids(live)
+  for (const keyUuid of [live.keyUuid, ...others]) {
     moveKey(keyUuid, tenantId)
     await tx.writes.pause()
   }

@@ -4,6 +4,7 @@ import { added, boolean, choice, struct } from '../../base/binary-fields.ts'
 import type { ValueOf } from '../../base/binary-fields.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { kept } from '../../base/kept-bytes.ts'
+import type { Rule } from '../../contract/grant.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
 import { authKey, tenantIdOfKey, tenantKey } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
@@ -248,8 +249,9 @@ export class TenantTable {
   #setKey(record: KeyRecord): void {
     this.#index.count(this.#keys.get(record.keyUuid), -1)
     this.#index.count(record, 1)
+    const grant = record.grant && { ...record.grant, rules: record.grant.rules.map(withSharedLists) }
     // A copy, because a slice would keep the whole record in memory.
-    this.#keys.set(record.keyUuid, { ...record, tokenDigest: kept(record.tokenDigest) })
+    this.#keys.set(record.keyUuid, { ...record, tokenDigest: kept(record.tokenDigest), grant })
   }
 
   deleteKey(tx: EntryWrites, keyUuid: string): void {
@@ -336,6 +338,19 @@ export class TenantTable {
   list(offset: number, limit: number): TenantRecord[] {
     return this.#byKeyUuid.slice(offset, limit)
   }
+}
+
+/** There are only a few hundred different lists of permissions and spaces. Separate ones would take a third of a key's memory. */
+const sharedLists = new Map<string, readonly string[]>()
+
+function shared<List extends readonly string[]>(list: List): List {
+  const text = list.join()
+  if (!sharedLists.has(text)) sharedLists.set(text, list)
+  return sharedLists.get(text) as List
+}
+
+function withSharedLists(rule: Rule): Rule {
+  return { ...rule, permissions: shared(rule.permissions), spaces: shared(rule.spaces) }
 }
 
 function withoutOwn({ current, replaced }: KeyCounts, own: KeyRecord | undefined): KeyCounts {
