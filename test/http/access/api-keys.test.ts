@@ -91,7 +91,7 @@ describe('authentication', () => {
     await tenant('set', ROOT_KEY, { key: 'mine', value: '1' })
     expect((await tenant('iterate/prefix', ROOT_KEY)).json()).toEqual({ data: ['mine'] })
     expect((await tenant('limits', ROOT_KEY)).json()).toEqual({
-      usage: { bytes_on_disk: 5, bytes_in_memory: 0, events_emitted: 0, subscribers: 0 },
+      usage: { bytes_on_disk: 5, bytes_in_memory: 0, events_emitted: 0, subscribers: 0, api_keys: 0 },
       max_limits: {},
     })
   })
@@ -212,12 +212,13 @@ describe('limits', () => {
     const token = await node.createKey()
     const own = await tenant('limits', token)
     expect(own.json()).toEqual({
-      usage: { bytes_on_disk: 0, bytes_in_memory: 0, events_emitted: 0, subscribers: 0 },
+      usage: { bytes_on_disk: 0, bytes_in_memory: 0, events_emitted: 0, subscribers: 0, api_keys: 0 },
       max_limits: {
         bytes_on_disk: 1024 ** 3,
         bytes_in_memory: 250 * 1024 ** 2,
         events_emitted: 250_000_000,
         subscribers: 100_000,
+        api_keys: 10_000,
         rate_per_second_data_limit: 250_000,
         rate_per_second_event_limit: 5_000,
       },
@@ -281,6 +282,7 @@ describe('insight', () => {
       'bytes_in_memory',
       'events_emitted',
       'subscribers',
+      'api_keys',
     ])
     expect((await admin('insight/entity_by_alias', { alias })).json()).toEqual({ entity })
     expect(codeOf(await admin('insight/entity', { root_api_key: alias }))).toEqual([404, 'KEY_IS_ALIAS'])

@@ -199,7 +199,13 @@ test('only root can change limits, and they take effect immediately', async () =
   await expect(limited.limits.set(key, { diskBytes: 1 })).rejects.toMatchObject({ code: 'ROOT_REQUIRED' })
   await root.limits.set(key, { diskBytes: 10, dataRequestsPerSecond: 2 })
   expect((await limited.limits.own()).limits).toMatchObject({ diskBytes: 10, dataRequestsPerSecond: 2 })
-  expect((await root.limits.of(key)).usage).toEqual({ diskBytes: 0, memoryBytes: 0, events: 0, subscribers: 0 })
+  expect((await root.limits.of(key)).usage).toEqual({
+    diskBytes: 0,
+    memoryBytes: 0,
+    events: 0,
+    subscribers: 0,
+    apiKeys: 0,
+  })
   await expect(limited.values.set('k', '0123456789')).rejects.toMatchObject({
     code: 'DISK_LIMIT_EXCEEDED',
     facts: { quota: { current: 0, limit: 10 } },

@@ -45,6 +45,7 @@ describe('a file', () => {
       memoryBytes: 250 * 1024 ** 2,
       eventsPerDay: 250_000_000,
       subscribers: 100_000,
+      apiKeys: 10_000,
       dataRequestsPerSecond: 250_000,
       eventRequestsPerSecond: 5_000,
     })
