@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile, readdir, rm } from 'node:fs/promises'
 import path from 'node:path'
+import { newIdempotencyKey } from '../../src/client/transport/idempotency-key.ts'
 import { PREVIOUS_RELEASE } from '../../src/config/previous-release.ts'
 import { PEER_MEMORY_PATH } from '../../src/replication/identity/peer-memory.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
@@ -73,14 +74,22 @@ async function expectNewFieldsRefused(cluster: ProcessCluster): Promise<void> {
     ['cache/cas', { key: 'refused', revision: 0, new_value: '', keep_ttl: true }],
     ['batch', { operations: ['value', 'cache'].map((space) => ({ op: 'set', space, ...set })) }],
     ['txn', { compare: [{ op: 'less', key: 'refused', value: 1 }] }],
+    ['multi-exec', [['RPUSH', 'refused', 1]]],
   ] as const
   for (const nodeId of cluster.nodeIds) {
     for (const [route, body] of requests) {
       const { text } = await eventually('the node decides', async () => {
-        const answer = await cluster.callOnce(nodeId, `/db/api/v1/${route}`, { body })
+        const headers = { 'Idempotency-Key': newIdempotencyKey(Date.now()) }
+        const answer = await cluster.callOnce(nodeId, `/db/api/v1/${route}`, { body, headers })
         return answer.status !== 503 || answer.text.includes('UPGRADE_PENDING') ? answer : undefined
       })
-      expect([nodeId, route, text]).toEqual([nodeId, route, expect.stringMatching(/INVALID_FIELD|UPGRADE_PENDING/)])
+      expect([nodeId, route, text]).toEqual([
+        nodeId,
+        route,
+        expect.stringMatching(
+          route === 'multi-exec' ? /KEY_UNSUPPORTED|UPGRADE_PENDING/ : /INVALID_FIELD|UPGRADE_PENDING/,
+        ),
+      ])
     }
   }
 }
