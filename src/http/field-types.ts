@@ -233,7 +233,7 @@ function limitsField(fields: Fields, name: string, shape: Shape | undefined): un
     if (limit !== null && !Number.isSafeInteger(limit))
       throw insiError('INVALID_LIMITS', `"${member}" must be an integer or null`)
     if (wireName === 'api_keys' && Number(limit) > KEYS_PER_TENANT_MAX)
-      throw insiError('INVALID_LIMITS', `"${member}" can be at most ${KEYS_PER_TENANT_MAX}`)
+      throw insiError('INVALID_LIMITS', `"${member}" must not be above ${KEYS_PER_TENANT_MAX}`)
     return [[wireName, limit] as const]
   })
   return shape?.fromWire(Object.fromEntries(limits))

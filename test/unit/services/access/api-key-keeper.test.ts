@@ -18,7 +18,11 @@ const OLD_SECRET = 'an-old-secret-for-tests-0123456789-abcdefghij'
 const NEW_SECRET = 'a-new-secret-for-tests-0123456789-abcdefghij'
 
 const lastUses = async ({ services }: ServiceNode, token: string): Promise<(string | null)[]> => {
-  const { keys } = await services.apiKeys.list(await services.authenticator.authenticate(token), 'linearizable')
+  const { keys } = await services.apiKeys.list(
+    await services.authenticator.authenticate(token),
+    { after: null, limit: null, search: null },
+    'linearizable',
+  )
   return keys.map(({ lastUsedAt }) => lastUsedAt)
 }
 
@@ -67,7 +71,7 @@ test('an expired key is refused at once and disappears, and its streams are clos
   node.clock.advance(EXPIRY_POLL_INTERVAL_MS)
   await eventually('the stream is closed', () => (ends.length > 0 ? true : undefined))
   expect(ends).toEqual([4401])
-  expect((await apiKeys.list(owner, 'linearizable')).keys).toHaveLength(1)
+  expect((await apiKeys.list(owner, { after: null, limit: null, search: null }, 'linearizable')).keys).toHaveLength(1)
   await apiKeyKeeper.stop()
 })
 
