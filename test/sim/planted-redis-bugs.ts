@@ -32,7 +32,7 @@ export const PLANTED_REDIS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'repeated job not recognized',
-    seed: 165,
+    seed: 213,
     application: scripts,
     symptom: /ran twice|no client has got/,
     activate: () =>
