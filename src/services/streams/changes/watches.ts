@@ -25,6 +25,7 @@ import { ClueIndex, startClue } from '../events/clue-index.ts'
 import { EventFrame } from '../events/frame.ts'
 import type { Outlet, Outlets } from '../events/outlets.ts'
 import type { EventSink } from '../events/subscriber.ts'
+import { KeyStreams } from '../key-streams.ts'
 import { ChangeWindow } from './change-window.ts'
 import type { RecordedChange, RecordedRevision, WatchedChange, WatchedSpace } from './change-window.ts'
 import type { StreamSeats } from '../events/stream-seats.ts'
@@ -89,6 +90,7 @@ export class WatchService {
   /** The frames of each revision, shared by all watchers that receive the same changes at the same time. */
   readonly #frames = new Map<RecordedRevision, SharedFrame[]>()
   #framesBytes = 0
+  readonly #byKey = new KeyStreams<Watcher>()
   readonly #audiences = new Map<TenantId, Audience>()
   /** Watchers that have not yet been checked for the newest changes. */
   readonly #due = new Set<Watcher>()
@@ -244,6 +246,7 @@ export class WatchService {
     })
     const watcher: Watcher = { tenantId, keyUuid, space, prefixes, keyEncoding, outlet, revision, position: 0 }
     audience.all.add(watcher)
+    this.#byKey.add(keyUuid, watcher)
     audience.awake.add(watcher)
     for (const prefix of prefixes) audience.byPrefix.add(startClue(latin1Of(prefix)), watcher)
     this.count += 1
@@ -343,11 +346,8 @@ export class WatchService {
   }
 
   #onKeyDeleted({ tenantId, isWholeTenant, keyUuid }: Extract<Change, { readonly type: 'key-deleted' }>): void {
-    this.#close(
-      tenantId,
-      STREAM_ENDS.keyDeleted,
-      (watcher) => isWholeTenant || keyUuid === null || watcher.keyUuid === keyUuid,
-    )
+    if (isWholeTenant || keyUuid === null) this.#close(tenantId, STREAM_ENDS.keyDeleted)
+    else for (const { outlet } of this.#byKey.of(keyUuid)) outlet.close(STREAM_ENDS.keyDeleted)
     if (isWholeTenant) this.#window.forget(tenantId)
   }
 
@@ -375,6 +375,7 @@ export class WatchService {
 
   #remove(watcher: Watcher, { all, awake, byPrefix }: Audience): void {
     all.delete(watcher)
+    this.#byKey.delete(watcher.keyUuid, watcher)
     awake.delete(watcher)
     for (const prefix of watcher.prefixes) byPrefix.delete(startClue(latin1Of(prefix)), watcher)
     this.count -= 1

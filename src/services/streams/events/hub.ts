@@ -9,6 +9,7 @@ import type { TenantId } from '../../../state/commands/commands.ts'
 import { Rounds } from '../../admission/rounds.ts'
 import { UNITS } from '../../admission/work.ts'
 import type { Parts } from '../../parts.ts'
+import { KeyStreams } from '../key-streams.ts'
 import { isSharded, latin1OfTopic } from './binary-topics.ts'
 import { ClueIndex } from './clue-index.ts'
 import type { Clue } from './clue-index.ts'
@@ -59,6 +60,7 @@ interface TenantSubscribers {
 export class EventHub {
   readonly counters: EventCounters = { sentFrameCount: 0, slowSubscriberCount: 0 }
   readonly #deps: EventHubDeps
+  readonly #byKey = new KeyStreams<EventSubscriber>()
   readonly #tenants = new Map<TenantId, TenantSubscribers>()
   readonly #pages: EventPages
   /** Number of subscribers on this node. */
@@ -105,6 +107,7 @@ export class EventHub {
       onEnd: (ended) => this.#remove(ended),
     })
     tenant.all.add(subscriber)
+    this.#byKey.add(request.keyUuid, subscriber)
     for (const { topic, pattern } of filters) tenant.index.add(topic, pattern, subscriber)
     this.count += 1
     return subscriber
@@ -223,11 +226,8 @@ export class EventHub {
         this.closeTenant(change.tenantId, STREAM_ENDS.shaken, ({ request }) => request.epoch < change.epoch)
         break
       case 'key-deleted':
-        this.closeTenant(
-          change.tenantId,
-          STREAM_ENDS.keyDeleted,
-          ({ request }) => change.isWholeTenant || change.keyUuid === null || request.keyUuid === change.keyUuid,
-        )
+        if (change.isWholeTenant || change.keyUuid === null) this.closeTenant(change.tenantId, STREAM_ENDS.keyDeleted)
+        else for (const subscriber of this.#byKey.of(change.keyUuid)) subscriber.close(STREAM_ENDS.keyDeleted)
         break
       case 'entity-restored':
         if (change.replacedId !== null) this.closeTenant(change.replacedId, STREAM_ENDS.restored)
@@ -303,6 +303,7 @@ export class EventHub {
     const { tenantId } = subscriber.request
     const tenant = this.#tenants.get(tenantId)
     if (tenant?.all.delete(subscriber) !== true) return
+    this.#byKey.delete(subscriber.request.keyUuid, subscriber)
     for (const { topic, pattern } of subscriber.filters) tenant.index.delete(topic, pattern, subscriber)
     for (const clue of subscriber.clues ?? []) tenant.clues.delete(clue, subscriber)
     if (tenant.all.size === 0) this.#tenants.delete(tenantId)
