@@ -65,7 +65,7 @@ const SIGNING_KEYS = new WeakMap<HttpClient, { readonly key: Promise<string>; re
 const RULE_NAMES = RULE.fields.map(({ name }) => programNameOf(name))
 const TOKEN_RULE_NAMES = [...RULE_NAMES, 'keys', 'topicNames', 'db']
 /** A token with one of these has its rule in `allow`. */
-const ONLY_IN_RULES = ['keys', 'topicNames', 'db']
+const ONLY_IN_RULES = ['keys', 'topicNames', 'db', 'maxValueBytes']
 
 /** The key prefixes or topics that a rule gives access to. Null means all, and undefined that none of its permissions is about them. */
 export function scopeOf(rule: RuleInfo, scope: Scope): readonly string[] | null | undefined {
@@ -209,7 +209,8 @@ export async function tokenOf(
   const stepMs = lifetimeMs / 4
   const endMs = clock.nowMs() + lifetimeMs
   const exp = (isStable ? (Math.floor(endMs / stepMs) + 1) * stepMs : endMs) / 1000
-  const rules = allow ?? (ONLY_IN_RULES.some((name) => name in rule) ? [rule] : null)
+  const needsRule = ONLY_IN_RULES.some((name) => name in rule) || [rule.permissions].flat().includes('append')
+  const rules = allow ?? (needsRule ? [rule] : null)
   const claims = { ...(rules ? { allow: rules.map(claimsOf) } : claimsOf(rule)), all_keys: allKeys, exp }
   rulesIn(claims, (reason) => new ClientError('INVALID_ARGUMENT', reason.replaceAll(/\w+_\w+/g, programNameOf)))
   // A token has the beginning of its key, and lets anyone test guesses of the rest. Only a generated key can afford that.

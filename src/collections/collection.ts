@@ -199,6 +199,9 @@ class OwnPages implements Pages {
   }
 }
 
+/** Called before an entry of a tree is added or replaced. It can throw to refuse that. */
+export type OnMember = (treeAt: number, key: string, value: string) => void
+
 /** A collection while a command runs. */
 export class Collection {
   /** False if the key is missing. */
@@ -208,11 +211,13 @@ export class Collection {
   fieldTimes: FieldTimes | null
   readonly #before: CollectionState
   readonly #store: PageStore
+  readonly #onMember: OnMember | undefined
   #base: CollectionState
   #trees: Tree[] = []
   #pages: OwnPages
 
-  constructor(state: CollectionState, exists: boolean, store: PageStore) {
+  constructor(state: CollectionState, exists: boolean, store: PageStore, onMember?: OnMember) {
+    this.#onMember = onMember
     this.exists = exists
     this.details = state.details
     this.fieldTimes = state.fieldTimes
@@ -232,7 +237,11 @@ export class Collection {
   }
 
   tree(at: number): Tree {
-    return (this.#trees[at] ??= new Tree(this.#base.roots[at] ?? EMPTY_NODE, this.#pages))
+    return (this.#trees[at] ??= new Tree(
+      this.#base.roots[at] ?? EMPTY_NODE,
+      this.#pages,
+      this.#onMember?.bind(null, at),
+    ))
   }
 
   /** The average size of a member in the stored pages, with everything else in them. */
@@ -242,6 +251,8 @@ export class Collection {
 
   /** Whether to clear it and add the members that stay, instead of deleting the others. */
   isFasterToRefill(count: number, keptCount: number): boolean {
+    // The members that stay could be refused.
+    if (this.#onMember !== undefined) return false
     const fits = (this.#base.pagesBytes * keptCount) / count <= REFILL_BYTES_MAX
     return fits && count - keptCount > Math.max(REFILL_COUNT_MIN, REFILL_FACTOR * keptCount)
   }

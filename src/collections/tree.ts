@@ -48,8 +48,10 @@ interface Pieces {
 export class Tree {
   root: Node
   readonly #pages: Pages
+  readonly #onWrite: ((key: string, value: string) => void) | undefined
 
-  constructor(root: Node, pages: Pages) {
+  constructor(root: Node, pages: Pages, onWrite?: (key: string, value: string) => void) {
+    this.#onWrite = onWrite
     this.root = root
     this.#pages = pages
   }
@@ -110,6 +112,7 @@ export class Tree {
 
   /** Returns the previous value. */
   set(key: string, value: string): string | undefined {
+    this.#onWrite?.(key, value)
     let previous: string | undefined
     this.#edit(key, (leaf, at) => {
       previous = leaf.keys[at] === key ? (leaf.items[at] as string) : undefined
@@ -130,11 +133,13 @@ export class Tree {
 
   /** Only for lists. */
   insertAt(rank: number, value: string): void {
+    this.#onWrite?.('', value)
     this.#edit(rank, (leaf, at) => spliced(leaf, at, 0, [''], [value]))
   }
 
   /** Only for lists. */
   setAt(rank: number, value: string): void {
+    this.#onWrite?.('', value)
     this.#edit(rank, (leaf, at) => spliced(leaf, at, 1, [''], [value]))
   }
 

@@ -20,10 +20,12 @@ const MEANINGS = {
   publish: 'publish events',
   subscribe: 'receive events',
   manage: 'manage API keys',
+  append: 'add entries to streams',
 } as const
 export const KEYS_REFRESH_MS = 10_000
 const PREFIXES_LABEL = 'Only keys that start with'
 const TOPICS_LABEL = 'Only these topics'
+const VALUE_SIZE = { name: 'size', label: 'Largest value, event or file', kind: 'size' } as const
 const SPACE_NAMES = { value: 'values', cache: 'the cache', blob: 'files' } as const
 
 export function ApiKeysPage() {
@@ -103,7 +105,7 @@ export function periodText(start: string): string {
 }
 
 function restrictionsOf(rule: RuleInfo): string[] {
-  const { maxUploadBytes, uploadTypes } = rule
+  const { maxUploadBytes, maxValueBytes, uploadTypes } = rule
   const only = (label: string, texts: readonly string[] | null | undefined, noun: string) =>
     texts && (texts.length === 0 ? `no ${noun}` : `only ${label} ${texts.map(quotedIfNeeded).join(', ')}`)
   const scope = (label: string, texts: readonly string[] | null | undefined, noun: string) =>
@@ -113,6 +115,7 @@ function restrictionsOf(rule: RuleInfo): string[] {
     spaces.length > 0 && `only ${spaces.join(', ')}`,
     scope('keys that start with', scopeOf(rule, 'keyPrefixes'), 'keys'),
     scope('the topics', scopeOf(rule, 'topics'), 'topics'),
+    typeof maxValueBytes === 'number' && `only values and events up to ${sizeText(maxValueBytes)}`,
     only('files of the types', uploadTypes, 'uploads'),
     typeof maxUploadBytes === 'number' && `only files up to ${sizeText(maxUploadBytes)}`,
   ].filter((text) => typeof text === 'string')
@@ -146,7 +149,9 @@ function NewApiKey({ onChange }: { readonly onChange: () => void }) {
         `To ${MEANINGS[unscoped]}, it needs ${topics ? 'prefixes' : 'topics'}. Enter some, or clear that box.`,
       )
     const spaces = SPACES.filter((one) => field(one) !== '')
+    const maxValueBytes = amountOf(field, VALUE_SIZE)
     const options = {
+      ...(maxValueBytes === null ? {} : { maxValueBytes }),
       ...(keyPrefixes === undefined ? {} : { keyPrefixes }),
       ...(topics === undefined ? {} : { topics }),
       ...(ttlMs === null ? {} : { ttlMs }),
@@ -187,6 +192,7 @@ function NewApiKey({ onChange }: { readonly onChange: () => void }) {
         {TOPICS_LABEL}
         <textarea name="topics" rows={2} placeholder="One topic per line, or > for all" spellcheck={false} />
       </label>
+      <AmountField of={VALUE_SIZE} placeholder="unlimited" />
       <AmountField of={TTL} placeholder="never" />
     </FormButton>
   )

@@ -1,10 +1,11 @@
 // What an API key may do. A tenant's own key and its aliases may do everything. All other keys have a grant.
 import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX } from './limits.ts'
 
-export const PERMISSIONS = ['read', 'write', 'publish', 'subscribe', 'manage'] as const
+/** Nodes send and store them by their position. */
+export const PERMISSIONS = ['read', 'write', 'publish', 'subscribe', 'manage', 'append'] as const
 /**
  * `read`: get, list, count and watch keys. `write`: change them. `publish` and `subscribe`: events. `manage`: create, list, rotate and
- * delete the tenant's other keys, close its subscriptions, and see its settings.
+ * delete the tenant's other keys, close its subscriptions, and see its settings. `append`: only add entries to streams. `write` includes it.
  */
 export type Permission = (typeof PERMISSIONS)[number]
 
@@ -29,16 +30,28 @@ export interface Rule {
   readonly maxUploadBytes: number | null
   /** Only uploads with one of these media types, such as `image/png` or `image/*`. Null means any type. */
   readonly uploadTypes: readonly string[] | null
+  /** Only values, members, entries and events up to this size. Without `maxUploadBytes`, it also applies to uploads. */
+  readonly maxValueBytes?: number
 }
 
+export const hasPermission = ({ permissions }: Pick<Rule, 'permissions'>, permission: Permission): boolean =>
+  permissions.includes(permission) || (permission === 'append' && permissions.includes('write'))
+
+/** Whether 0.8.0 cannot enforce a rule. */
+export const isOf09 = ({ maxValueBytes, permissions }: Rule): boolean =>
+  maxValueBytes !== undefined || permissions.includes('append')
+
 /** A rule in a request for a new API key. Without permissions, they follow from its scopes. */
-export type AskedRule = Omit<Rule, 'permissions'> & { readonly permissions: Rule['permissions'] | null }
+export type AskedRule = Omit<Rule, 'maxValueBytes' | 'permissions'> & {
+  readonly permissions: Rule['permissions'] | null
+  readonly maxValueBytes?: number | null
+}
 
 export const ANY_UPLOAD = { maxUploadBytes: null, uploadTypes: null } as const
 
 /** Whether there is only one rule, with nothing but prefixes and topics. Such rules have a shorter format. */
 export function isSimple([first, second]: readonly Rule[]): boolean {
-  if (first === undefined || second !== undefined) return false
+  if (first === undefined || second !== undefined || first.maxValueBytes !== undefined) return false
   return (
     first.maxUploadBytes === null && first.uploadTypes === null && first.topicNames === undefined && !isNarrow(first)
   )
@@ -49,7 +62,7 @@ export const isNarrow = ({ db, keys }: Pick<Rule, 'db' | 'keys'>): boolean => ke
 
 /** The permissions that each scope of a rule restricts. */
 export const PERMISSIONS_OF_SCOPE = {
-  keyPrefixes: ['read', 'write'],
+  keyPrefixes: ['read', 'write', 'append'],
   topics: ['publish', 'subscribe'],
 } as const satisfies Record<string, readonly Permission[]>
 export type Scope = keyof typeof PERMISSIONS_OF_SCOPE

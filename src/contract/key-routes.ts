@@ -37,6 +37,7 @@ const RULE_MEMBERS = {
   topics: optional(TEXTS),
   maxUploadBytes: optional(nullable(integer(5_000_000))),
   uploadTypes: optional(TEXTS),
+  maxValueBytes: optional(nullable(integer(1024))),
 } as const
 const RULES = listOf(object(RULE_MEMBERS))
 /** What all rules allow together. Null if there is no restriction, as for the tenant's own key and its aliases. */
@@ -52,7 +53,7 @@ const RULE_FIELDS = [
   optionalField(
     'permissions',
     'permissions',
-    'A list of `read`, `write`, `publish`, `subscribe` and `manage`. By default, `read` and `write` if there are `key_prefixes`, and `publish` and `subscribe` if there are `topics`.',
+    'A list of `read`, `write`, `publish`, `subscribe`, `manage` and `append`. By default, `read` and `write` if there are `key_prefixes`, and `publish` and `subscribe` if there are `topics`.',
   ),
   optionalField(
     'spaces',
@@ -62,12 +63,17 @@ const RULE_FIELDS = [
   optionalField(
     'key_prefixes',
     'prefixes',
-    'If present, the API key can only use keys that start with one of these strings. With `topics`, `read` and `write` need this.',
+    'If present, the API key can only use keys that start with one of these strings. With `topics`, `read`, `write` and `append` need this.',
   ),
   optionalField(
     'topics',
     'topics',
     'If present, the API key can only use topics that match one of these topics or patterns. With `key_prefixes`, `publish` and `subscribe` need this. `>` matches all.',
+  ),
+  optionalField(
+    'max_value_bytes',
+    'sizeLimit',
+    'If present, the API key can only write values, members, stream entries and events up to this size. It also limits files, unless there is `max_upload_bytes`.',
   ),
   optionalField('max_upload_bytes', 'sizeLimit', 'If present, the API key can only upload files up to this size.'),
   optionalField(
@@ -142,7 +148,7 @@ export const TENANT_KEYS = {
     }),
     meaning:
       `Lists the tenant's API keys: its own, and then the oldest first. A page looks at no more than ${KEY_PAGE_SEARCHED_MAX}, so it can be short or empty. ` +
-      '`next` is null on the last page. An API key with permissions only sees those with the same or fewer rights. `permissions` is null for unrestricted ones. Those with several rules or with upload limits list them in `allow`. `last_used_at` is accurate to the hour.',
+      '`next` is null on the last page. An API key with permissions only sees those with the same or fewer rights. `permissions` is null for unrestricted ones. Those with several rules or with size or upload limits list them in `allow`. `last_used_at` is accurate to the hour.',
   }),
   own: route('node', GROUP, {
     name: 'key.own',

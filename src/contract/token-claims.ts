@@ -1,11 +1,11 @@
 // Reads the rules in the claims of a signed token. The server checks each token with this, and the client each one that it signs.
 import { memberFinder, unknownMember } from '../base/member-finder.ts'
-import { PERMISSIONS, SPACES, areRulesSmall, isUploadType, permissionWithoutScope } from './grant.ts'
+import { PERMISSIONS, SPACES, areRulesSmall, isOf09, isUploadType, permissionWithoutScope } from './grant.ts'
 import type { Rule } from './grant.ts'
 import { RULE } from './key-routes.ts'
 import { DATABASE_COUNT, GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX, GRANT_RULES_MAX } from './limits.ts'
 
-/** The members of a rule that can also be at the top level. */
+/** The members of a rule that are also read at the top level. */
 const RIGHTS = RULE.fields.map(({ name }) => name)
 const RULE_RIGHTS = [...RIGHTS, 'keys', 'topic_names', 'db']
 /** The claims that say what a token allows. */
@@ -24,6 +24,9 @@ export function rulesIn(claims: Members, refusal: Refusal): Rule[] {
   const topLevel: Claims = (name) => (RIGHTS.some((one) => one === name) ? claim(name) : undefined)
   const listed = claim('allow') === undefined ? [topLevel] : listedRules(claim, refusal)
   const rules = listed.map((members) => ruleOf(members, refusal))
+  // There, 0.8.0 would ignore a size limit.
+  if (claim('allow') === undefined && rules.some(isOf09))
+    throw refusal('Put "max_value_bytes" and the permission "append" in a rule in "allow"')
   if (!areRulesSmall(rules)) {
     const limit = `${GRANT_PATTERNS_MAX} elements and ${GRANT_PATTERNS_BYTES_MAX} bytes`
     throw refusal(`Each kind of list, such as "keys" or "topics", can have at most ${limit} in all rules together`)
@@ -82,9 +85,13 @@ function ruleOf(claim: Claims, refusal: Refusal): Rule {
     return list
   }
 
-  const [maxUploadBytes, db] = [claim('max_upload_bytes'), claim('db')]
-  if (maxUploadBytes !== undefined && !isBelow(maxUploadBytes, Infinity))
-    throw invalid('max_upload_bytes', 'must be a number of bytes')
+  function sizeOf(name: string): number | undefined {
+    const size = claim(name)
+    if (size !== undefined && !isBelow(size, Infinity)) throw invalid(name, 'must be a number of bytes')
+    return size
+  }
+
+  const [maxUploadBytes, maxValueBytes, db] = [sizeOf('max_upload_bytes'), sizeOf('max_value_bytes'), claim('db')]
   if (db !== undefined && !isBelow(db, DATABASE_COUNT))
     throw invalid('db', `must be a number from 0 to ${DATABASE_COUNT - 1}`)
   const uploadTypes = textsOf('upload_types')
@@ -98,6 +105,7 @@ function ruleOf(claim: Claims, refusal: Refusal): Rule {
     topics: textsOf('topics') ?? (topicNames && []),
     maxUploadBytes: maxUploadBytes ?? null,
     uploadTypes,
+    ...(maxValueBytes !== undefined && { maxValueBytes }),
     ...(keys && { keys }),
     ...(topicNames && { topicNames }),
     ...(db !== undefined && { db }),

@@ -6,6 +6,7 @@ import { OPERATIONS_BYTES_MAX } from '../contract/limits.ts'
 import { isRead, mayCreateWithoutTtl, updateOf } from '../redis/commands/plan.ts'
 import type { PlannedOperation, UpdateOperation } from '../redis/commands/plan.ts'
 import { isWorkersWrite } from '../redis/commands/queue-libraries.ts'
+import { dependsOnStored, hasSizeLimit } from '../services/access/value-sizes.ts'
 import type { Caller } from '../services/requests/caller.ts'
 import { isQuotaCode } from '../services/values/quota-margin.ts'
 import type { Ran } from '../services/values/transactions.ts'
@@ -23,10 +24,14 @@ export const isSizeRefusal = (error: unknown): boolean => error instanceof InsiE
 export const isDirect = (request: Request): boolean =>
   request.plan !== null && request.args.every(({ length }) => length <= PEER_VALUE_SIZE_BYTES_MAX)
 
-/** Only a job reports which changes are the connection's own, or reads a part of a string without the rest. */
-const needsJob = ({ tracker }: DispatchContext['connection'], operations: readonly PlannedOperation[]): boolean =>
+/** Only a job reports which changes are the connection's own, reads a part of a string without the rest, or limits the size of a result. */
+const needsJob = (
+  { caller, connection: { tracker } }: DispatchContext,
+  operations: readonly PlannedOperation[],
+): boolean =>
   (tracker?.ownWrites !== undefined && operations.some(({ op }) => op !== 'publish')) ||
-  (operations.length > 1 && operations.some((one) => 'rangeIn' in one))
+  (operations.length > 1 && operations.some((one) => 'rangeIn' in one)) ||
+  (hasSizeLimit(caller) && operations.some(dependsOnStored))
 
 const writerOf = ({ caller, connection: { ticket } }: DispatchContext): Caller => ({ ...caller, ticket })
 
@@ -36,7 +41,7 @@ export async function writeDirectly(context: DispatchContext, requests: readonly
   const caller = writerOf(context)
   const { transactions } = connection.deps.services
   const operations = operationsOf(requests)
-  if (needsJob(connection, operations)) return false
+  if (needsJob(context, operations)) return false
   const [only] = operations
   const needsTtl = requests[0]?.context.standardTtlMs !== 0 && operations.some(mayCreateWithoutTtl)
   if (!needsTtl && only !== undefined && operations.length === 1) {
@@ -65,7 +70,7 @@ export async function writeTogether(
 ): Promise<Ran | null> {
   const { connection } = context
   const { config, services } = connection.deps
-  if (needsJob(connection, operations)) return null
+  if (needsJob(context, operations)) return null
   // An existing key would make it fail.
   const withoutSetnx = (one: PlannedOperation): PlannedOperation => {
     if (one.op !== 'setnx') return one

@@ -3,7 +3,6 @@ import { must } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
 import { BRIEF_KEYS_MAX, OWN_REPLY_BYTES_MAX } from '../contract/limits.ts'
 import type { Job, JobCommand, JobPart, Outcome } from '../executor/formats.ts'
-import { authorize } from '../redis/commands/access.ts'
 import { keyNamesOf } from '../redis/commands/command.ts'
 import { compareOf, isRead } from '../redis/commands/plan.ts'
 import { databaseNumberOf, placesOf, word } from '../redis/protocol/arguments.ts'
@@ -20,7 +19,7 @@ import { isDirect, writeTogether } from './direct-write.ts'
 import { noteMiss, readEarly } from './early-reads.ts'
 import { jobOf, partOrErrorOf, reportOf, withReceivers } from './job.ts'
 import { readAll, readInThread } from './local-read.ts'
-import { answerWith, contextOf, isIdempotent, isLong, operationsOf, prepare } from './request.ts'
+import { answerWith, authorizeCommand, contextOf, isIdempotent, isLong, operationsOf, prepare } from './request.ts'
 import type { DispatchContext, Request } from './request.ts'
 
 /** Others get a turn after this many replies. */
@@ -92,11 +91,12 @@ export async function prepareTransaction(connection: RedisConnection, admission:
 }
 
 /** The thread would only fail this command, and run the others. */
-async function authorizeLong(connection: RedisConnection, { args, command, context, rules }: Request): Promise<void> {
-  if (rules === null || connection.caller.grants.length === 0) return
+async function authorizeLong(connection: RedisConnection, request: Request): Promise<void> {
+  if (connection.caller.grants.length === 0) return
+  const { args, command, context } = request
   const names = keyNamesOf(command, args)
   for (let at = 0; at < names.length; at += BRIEF_KEYS_MAX) {
-    authorize(connection.caller, rules, placesOf(names.slice(at, at + BRIEF_KEYS_MAX), context))
+    authorizeCommand(connection.caller, request, placesOf(names.slice(at, at + BRIEF_KEYS_MAX), context))
     await connection.nextTurn()
   }
 }

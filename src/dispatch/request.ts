@@ -82,16 +82,26 @@ export function prepare(connection: RedisConnection, args: readonly Buffer[], co
     const access = command.accessWith?.(args) ?? command.access
     rules = access && routeOf(access, context.space)
     if (isLong(command, args)) {
-      if (rules !== null) authorize(connection.caller, rules, NONE)
+      authorizeCommand(connection.caller, { args, command, context, rules }, NONE)
       return { args, command, context, rules, plan: null, places: NONE, error: null }
     }
     const plan = command.plan?.(args, context) ?? null
     const places = plan === null && access !== 'script' ? placesOf(keyNamesOf(command, args), context) : NONE
-    if (rules !== null && access !== 'script') authorize(connection.caller, rules, plan?.operations ?? places)
+    if (rules !== null && access !== 'script' && connection.caller.grants.length > 0)
+      authorizeCommand(connection.caller, { args, command, context, rules }, plan?.operations ?? places)
     return { args, command, context, rules, plan, places: command.wait ? keptPlaces(places) : places, error: null }
   } catch (error) {
     return { args, command, context, rules, plan: null, places: NONE, error: asError(error) }
   }
+}
+
+/** Like authorize(), for some or all of what a command uses. */
+export function authorizeCommand(
+  caller: Caller,
+  { args, command, context, rules }: Pick<Request, 'args' | 'command' | 'context' | 'rules'>,
+  used: Parameters<typeof authorize>[2],
+): void {
+  if (rules !== null) authorize(caller, command.onlyAppends?.(args) ? routeOf('append', context.space) : rules, used)
 }
 
 /** For a command that may block for a long time. */

@@ -77,7 +77,7 @@ export class CollectionCall implements Call {
     if (overlay.batch.notifyBits !== 0) this.#report()
     for (const { collection, expiresAtMs, key } of this.#opened.values()) {
       const { state } = collection
-      if (state) overlay.store(context.space, key, { payload: NO_BYTES, expiresAtMs, collection: state })
+      if (state) overlay.storeChecked(context.space, key, { payload: NO_BYTES, expiresAtMs, collection: state })
       else if (state === null && overlay.exists(context.space, key)) overlay.delete(context.space, key)
     }
   }
@@ -190,6 +190,8 @@ export class CollectionCall implements Call {
     if (from.equals(to)) throw new RedisError(SAME_KEYS)
     const content = this.#contentOf(from)
     if (content === undefined || (!isReplaced && overlay.exists(context.space, to))) return false
+    // Before the pages are copied.
+    overlay.requireSize({ space: context.space, key: to }, content)
     const collection = content.collection && copyOf(content.collection, overlay.pagesOf(context.space))
     overlay.store(context.space, to, { ...content, ...(collection && { payload: NO_BYTES, collection }) })
     for (const event of ['new', 'copy_to'] as const) overlay.notify({ space: context.space, key: to }, event)
@@ -227,7 +229,9 @@ export class CollectionCall implements Call {
   #add(name: string, key: Buffer, type: CollectionType, content: Content | undefined): Collection {
     const { context, overlay } = this.#parts
     const state = content?.collection
-    const collection = new Collection(state ?? emptyState(type), state !== undefined, overlay.pagesOf(context.space))
+    const onMember = overlay.sizeGuard?.onMemberOf({ space: context.space, key }, type)
+    const pages = overlay.pagesOf(context.space)
+    const collection = new Collection(state ?? emptyState(type), state !== undefined, pages, onMember)
     const opened = { key, type, collection, expiresAtMs: content?.expiresAtMs ?? this.#standardExpiry }
     // SORT can read the key that it is replacing.
     if (content === undefined || !this.#opened.has(name)) this.#opened.set(name, opened)

@@ -54,6 +54,8 @@ const SAME_GRANT = -1
 const NARROWS = -2
 /** The same for an entry with the `topicNames` of the previous rule. */
 const NAMES_TOPICS = -3
+/** The same for its `maxValueBytes`. To 0.8.0, this entry begins another grant and allows nothing, so it never ignores the limit. */
+const LIMITS_SIZE = -4
 
 const narrowing = ({ db, keys }: Rule) => ({
   permissions: [],
@@ -63,12 +65,12 @@ const narrowing = ({ db, keys }: Rule) => ({
   requestsPerSecond: NARROWS,
 })
 
-const naming = (topics: readonly string[]) => ({
+const addition = (kind: number, topics: readonly string[]) => ({
   permissions: [],
   spaces: [],
   keyPrefixes: null,
   topics,
-  requestsPerSecond: NAMES_TOPICS,
+  requestsPerSecond: kind,
 })
 
 /** Jobs have no uploads. A release with one rule per grant requires all rules to match, so it allows less. */
@@ -80,15 +82,18 @@ const grants: Field<readonly Grant[]> = {
         rules.flatMap((rule, at) => [
           { ...rule, requestsPerSecond: at === 0 ? requestsPerSecond : SAME_GRANT },
           ...(isNarrow(rule) ? [narrowing(rule)] : []),
-          ...(rule.topicNames ? [naming(rule.topicNames)] : []),
+          ...(rule.topicNames ? [addition(NAMES_TOPICS, rule.topicNames)] : []),
+          ...(rule.maxValueBytes === undefined ? [] : [addition(LIMITS_SIZE, [String(rule.maxValueBytes)])]),
         ]),
       ),
     ),
   read: (reader) => {
     const all: { rules: Rule[]; requestsPerSecond: number | null }[] = []
     for (const { requestsPerSecond, ...rule } of ruleList.read(reader)) {
-      if (requestsPerSecond === NAMES_TOPICS) {
-        Object.assign(must(all.at(-1)?.rules.at(-1), 'it follows a rule'), { topicNames: rule.topics ?? [] })
+      if (requestsPerSecond === NAMES_TOPICS || requestsPerSecond === LIMITS_SIZE) {
+        const texts = rule.topics ?? []
+        const member = requestsPerSecond === LIMITS_SIZE ? { maxValueBytes: Number(texts[0]) } : { topicNames: texts }
+        Object.assign(must(all.at(-1)?.rules.at(-1), 'it follows a rule'), member)
         continue
       }
       if (requestsPerSecond === NARROWS) {

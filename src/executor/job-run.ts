@@ -29,6 +29,7 @@ import {
 import { ReplyWriter } from '../redis/protocol/reply-writer.ts'
 import type { Replies } from '../redis/protocol/reply-writer.ts'
 import { requireAccess, requireFlushable, requireLists } from '../services/access/grants.ts'
+import { hasSizeLimit } from '../services/access/value-sizes.ts'
 import { batchListsOf } from './batch-lists.ts'
 import { CollectionCall } from './collection-call.ts'
 import type { Reporter } from './command-reports.ts'
@@ -36,6 +37,7 @@ import { EMPTY_OUTCOME, SEED_COUNT, encodeOutcomeFromPieces } from './formats.ts
 import type { Batch, Job, JobCommand } from './formats.ts'
 import { runOperations } from './operations.ts'
 import type { Overlay } from './overlay.ts'
+import { SizeGuard } from './size-guard.ts'
 
 const WRONG_COUNT = 'ERR Wrong number of args calling command from script'
 const READ_ONLY = 'ERR Write commands are not allowed from read-only scripts.'
@@ -83,6 +85,7 @@ export class JobRun {
 
   run(): Buffer {
     const { job, overlay } = this.#parts
+    overlay.sizeGuard = undefined
     overlay.prepare(job.watched)
     const replies = job.watched.every((one) => overlay.isUnchanged(one)) ? this.#replies() : null
     const sizeBytes = this.#replyBytes + LENGTH_BYTES_MAX * (replies?.length ?? 0)
@@ -181,7 +184,9 @@ export class JobRun {
   /** Returns the number of operations. */
   #command(out: Replies, entry: TableEntry, args: readonly (Buffer | string)[], scope: Scope): number {
     const { batch, job, overlay } = this.#parts
-    const { access, list, plan, run } = entry
+    const { list, onlyAppends, plan, run } = entry
+    const access = job.grants.length > 0 && onlyAppends?.(args.map(bytesOf)) ? 'append' : entry.access
+    if (hasSizeLimit(job)) overlay.sizeGuard = new SizeGuard(job, access === 'append' ? access : 'write')
     overlay.tidy()
     overlay.onCommand?.(args.length)
     if (entry.name === 'SELECT') {

@@ -132,7 +132,11 @@ function update(overlay: Overlay, operation: UpdateOperation, current: Content |
     for (const event of operation.events ?? eventsOfUpdate(operation, next)) overlay.notify(operation, event)
   }
   const isPartial = change.type === 'append' || change.type === 'splice'
-  if (isPartial) checkValueSize(changedSizeBytes(change, sizeBytes), operation.valueBytesMax)
+  if (isPartial) {
+    checkValueSize(changedSizeBytes(change, sizeBytes), operation.valueBytesMax)
+    // Before the string is built, which can be long.
+    overlay.sizeGuard?.requireWhole(operation, changedSizeBytes(change, sizeBytes))
+  }
   const written =
     current &&
     isPartial &&
@@ -150,7 +154,7 @@ function update(overlay: Overlay, operation: UpdateOperation, current: Content |
   if (typeof next === 'string') return rejected(next)
   if (next === null && current) overlay.delete(space, key)
   else if (next && current && change.type === 'none')
-    overlay.store(space, key, { ...current, expiresAtMs: next.expiresAtMs })
+    overlay.storeChecked(space, key, { ...current, expiresAtMs: next.expiresAtMs })
   else if (next) storeString(overlay, operation, next.value as Buffer, next.expiresAtMs)
   if (next || (next === null && current)) notify(next)
   if (seen === undefined) return accepted(0, { succeeded })

@@ -4,6 +4,7 @@ import type { LimitName } from '../base/errors.ts'
 import { hashOfBytes } from '../base/hash-mix.ts'
 import { decodeState } from '../collections/collection.ts'
 import type { PageStore } from '../collections/collection.ts'
+import { lengthOf } from '../collections/long-string.ts'
 import { OverlayPages } from '../collections/overlay-pages.ts'
 import { StringDraft } from '../collections/string-draft.ts'
 import { BOTH_SPACES } from '../contract/limits.ts'
@@ -22,6 +23,7 @@ import { beforeOf, recordsOf } from './effects.ts'
 import type { Change, ChangedRecord, Content } from './effects.ts'
 import type { Answer, Batch, Effects, Found, Place, Question, Seen } from './formats.ts'
 import type { RecordFinder } from './record-finder.ts'
+import type { SizeGuard } from './size-guard.ts'
 
 /** No more jobs are added after this, so that the next one probably fits into the commit too. */
 const FULL_BYTES = MIB
@@ -86,6 +88,8 @@ export class Overlay {
   tally = emptyTally()
   /** Called with the number of members that a command has looked at. */
   onVisit = (count: number): void => void (this.#visitCount += count)
+  /** For the current command, if its caller has a size limit. */
+  sizeGuard: SizeGuard | undefined
   /** Called before each command. */
   onCommand: ((argumentCount: number) => void) | undefined
   /** Called with the size of all that has been read and changed so far. */
@@ -380,7 +384,21 @@ export class Overlay {
     }
   }
 
+  /** Throws VALUE_TOO_LARGE if the caller may not store this. */
+  requireSize(place: Place, content: Content): void {
+    if (this.sizeGuard === undefined) return
+    const { collection } = content
+    const sizeBytes = collection ? (collection.type === 'string' ? lengthOf(collection) : null) : sizeOf(content)
+    this.sizeGuard.requireWhole(place, sizeBytes)
+  }
+
   store(space: Space, key: Buffer, content: Content | undefined): void {
+    if (content !== undefined && this.sizeGuard !== undefined) this.requireSize({ space, key }, content)
+    this.storeChecked(space, key, content)
+  }
+
+  /** For what cannot exceed a size limit: a collection whose new members have been checked, or a new expiration. */
+  storeChecked(space: Space, key: Buffer, content: Content | undefined): void {
     const id = this.keys.idOf(space, key)
     const { isLarge } = this.batch.batchLimits
     const earlier = this.#changes.get(id)

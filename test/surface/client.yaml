@@ -955,11 +955,13 @@ insi-client:
         topics?: readonly string[] | null
         maxUploadBytes?: number | null
         uploadTypes?: readonly string[] | null
+        maxValueBytes?: number | null
   KeyOptions:
     permissions:
       ifAbsent?: boolean | null
       keyPrefixes?: readonly string[] | null
       maxUploadBytes?: number | null
+      maxValueBytes?: number | null
       requestsPerSecond?: number | null
       spaces?:
         'null': 'null'
@@ -974,6 +976,7 @@ insi-client:
       ifAbsent?: boolean | null
       keyPrefixes?: readonly string[] | null
       maxUploadBytes?: number | null
+      maxValueBytes?: number | null
       requestsPerSecond?: number | null
       spaces?:
         'null': 'null'
@@ -987,6 +990,7 @@ insi-client:
       ifAbsent?: boolean | null
       keyPrefixes?: readonly string[] | null
       maxUploadBytes?: number | null
+      maxValueBytes?: number | null
       requestsPerSecond?: number | null
       spaces?:
         'null': 'null'
@@ -1009,6 +1013,7 @@ insi-client:
         topics?: readonly string[] | null
         maxUploadBytes?: number | null
         uploadTypes?: readonly string[] | null
+        maxValueBytes?: number | null
         permissions?:
           ReadonlyArray of: as Permission
   TokenRules:
@@ -1024,6 +1029,7 @@ insi-client:
         topics?: readonly string[] | null
         maxUploadBytes?: number | null
         uploadTypes?: readonly string[] | null
+        maxValueBytes?: number | null
         permissions?:
           ReadonlyArray of: as Permission
         permissions:
@@ -1038,6 +1044,7 @@ insi-client:
     ifAbsent?: boolean | null
     keyPrefixes?: readonly string[] | null
     maxUploadBytes?: number | null
+    maxValueBytes?: number | null
     spaces?:
       'null': 'null'
       ReadonlyArray of:
@@ -1057,6 +1064,7 @@ insi-client:
     - read
     - subscribe
     - write
+    - append
   Space:
     - blob
     - cache
@@ -2187,6 +2195,7 @@ insi-client:
           ifAbsent?: boolean | null
           keyPrefixes?: readonly string[] | null
           maxUploadBytes?: number | null
+          maxValueBytes?: number | null
           requestsPerSecond?: number | null
           spaces?:
             'null': 'null'
@@ -2201,6 +2210,7 @@ insi-client:
           ifAbsent?: boolean | null
           keyPrefixes?: readonly string[] | null
           maxUploadBytes?: number | null
+          maxValueBytes?: number | null
           requestsPerSecond?: number | null
           spaces?:
             'null': 'null'
@@ -2214,6 +2224,7 @@ insi-client:
           ifAbsent?: boolean | null
           keyPrefixes?: readonly string[] | null
           maxUploadBytes?: number | null
+          maxValueBytes?: number | null
           requestsPerSecond?: number | null
           spaces?:
             'null': 'null'
@@ -2264,6 +2275,7 @@ insi-client:
               topics?: readonly string[] | null
               maxUploadBytes?: number | null
               uploadTypes?: readonly string[] | null
+              maxValueBytes?: number | null
               keys?: readonly string[]
               topicNames?: readonly string[]
               db?: number

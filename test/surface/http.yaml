@@ -2698,6 +2698,7 @@ routes:
           - publish
           - subscribe
           - manage
+          - append
       spaces:
         array or null of:
           - value
@@ -2705,6 +2706,7 @@ routes:
           - blob
       key_prefixes: array or null of string
       topics: array or null of string
+      max_value_bytes: integer or null
       max_upload_bytes: integer or null
       upload_types: array or null of string
       allow:
@@ -2715,6 +2717,7 @@ routes:
           topics?: array of string or null
           max_upload_bytes?: integer or null
           upload_types?: array of string or null
+          max_value_bytes?: integer or null
       requests_per_second: integer
       ttl_ms: integer
       if_absent: boolean
@@ -2762,6 +2765,7 @@ routes:
               topics?: array of string or null
               max_upload_bytes?: integer or null
               upload_types?: array of string or null
+              max_value_bytes?: integer or null
           requests_per_second: integer or null
           created_at: string
           expires_at: string or null
@@ -2801,6 +2805,7 @@ routes:
           topics?: array of string or null
           max_upload_bytes?: integer or null
           upload_types?: array of string or null
+          max_value_bytes?: integer or null
           keys?: array of string
           topic_names?: array of string
           db?: integer

@@ -511,6 +511,7 @@ insic:
         --spaces: text
         --prefixes: text
         --topics: text
+        --max-value: text
         --max-upload: text
         --upload-types: text
         --rules: text

@@ -264,6 +264,7 @@ export const KEY_COMMANDS = commandsOf('key', {
       ),
       flag('--prefixes <prefix>', 'Allow only keys that start with this. Repeat the flag for several.', LIST),
       flag('--topics <pattern>', 'Allow only this topic or pattern. Repeat the flag for several.', LIST),
+      flag('--max-value <size>', 'Allow only values, stream entries and events up to this size, such as 1KiB.'),
       flag('--max-upload <size>', 'Allow only uploads up to this size, such as 5MB.'),
       flag('--upload-types <list>', 'Allow only uploads of these types, such as image/*, separated by commas.', LIST),
       flag('--rules <json>', 'Instead of the flags above: a list of rules, as in `allow` of keys/create.', LIST),
@@ -275,6 +276,8 @@ export const KEY_COMMANDS = commandsOf('key', {
     examples: {
       'insic key add page --allow read --spaces value --prefixes todo:':
         'can only read values whose keys start with todo:',
+      'insic key add m1 --allow append --prefixes m1: --max-value 1KiB':
+        'can only add small entries to its own streams',
       "insic key add chat --topics 'chat.*'": 'can only publish and subscribe to chat topics',
       [`insic key add ann --rules '[{"permissions":["read"]},{"permissions":["write"],"key_prefixes":["ann/"]}]'`]:
         'can read everything, but only write keys that start with ann/',

@@ -5,6 +5,7 @@ import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import type { Space } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
 import { requireAccess, requireKeys, requireTopic } from '../../services/access/grants.ts'
+import { requireSize } from '../../services/access/value-sizes.ts'
 import type { Caller } from '../../services/requests/caller.ts'
 import type { PlannedOperation } from './plan.ts'
 
@@ -14,6 +15,7 @@ export type AccessName =
       keyof StoreRoutes,
       'cas' | 'count' | 'delete' | 'deleteRange' | 'expire' | 'get' | 'getdel' | 'iterate' | 'set'
     >
+  | 'append'
   | 'bump'
   | 'publish'
   | 'script'
@@ -21,8 +23,8 @@ export type AccessName =
 
 const CHANNELS = { publish: EVENTS.publish, subscribe: EVENTS.subscribe }
 const ROUTES: Readonly<Record<Space, Readonly<Record<AccessName, Route>>>> = {
-  value: { ...VALUES, ...CHANNELS, script: VALUES.cas },
-  cache: { ...CACHE, ...CHANNELS, script: CACHE.cas, bump: CACHE.cas },
+  value: { ...VALUES, ...CHANNELS, script: VALUES.cas, append: { ...VALUES.set, needs: ['append'] } },
+  cache: { ...CACHE, ...CHANNELS, script: CACHE.cas, bump: CACHE.cas, append: { ...CACHE.set, needs: ['append'] } },
 }
 
 export const routeOf = (name: AccessName, space: Space): Route => ROUTES[space][name]
@@ -33,7 +35,7 @@ export const onlyReads = (name: AccessName | null): boolean => name === 'get' ||
 export const needsDatabase = (name: AccessName | null): boolean =>
   name !== null && name !== 'publish' && name !== 'subscribe'
 
-/** Throws PERMISSION_DENIED. */
+/** Throws PERMISSION_DENIED or VALUE_TOO_LARGE. */
 export function authorize(
   caller: Pick<Caller, 'grants'>,
   route: Route,
@@ -45,5 +47,6 @@ export function authorize(
     if ('topic' in one) requireTopic(access, one.topic)
     else requireKeys(access, one.key)
     if ('target' in one) requireKeys(access, one.target)
+    if ('op' in one) requireSize(caller, one)
   }
 }

@@ -6,12 +6,14 @@ import { keptText } from '../../base/kept-bytes.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { SECRET_CHARS_MIN } from '../../config/secret-strength.ts'
 import { insiError } from '../../contract/errors.ts'
+import { isOf09 } from '../../contract/grant.ts'
 import type { Grant } from '../../contract/grant.ts'
 import { GENERATED_KEY, KEY_UUID, OPERATOR_KEY, ROOT_KEY, isIssued } from '../../contract/key-shapes.ts'
 import { CHOSEN_KEY_BYTES_MAX, SIGNED_TOKEN_CHARS_MAX } from '../../contract/limits.ts'
 import { rootKeyOf } from '../../contract/root-key.ts'
 import { CONSOLE_API_KEY } from '../../contract/route.ts'
 import { hasId } from '../../contract/service-accounts.ts'
+import { VERSION_OF_0_9 } from '../../state/commands/command-codec.ts'
 import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
 import type { KeyRecord, TenantRecord } from '../../state/state-reader.ts'
 import { DECLARED_KEY_NAME, GUESSABLE_KEY_NAME, isChosen } from '../../state/tables/tenant-table.ts'
@@ -283,7 +285,7 @@ export class Authenticator {
   }
 
   async #authenticateSigned(token: string): Promise<Caller> {
-    const { lease, secret, serviceAccounts } = this.#deps
+    const { lease, replicator, secret, serviceAccounts } = this.#deps
     if (!lease.isHeld()) await lease.take()
     if (isAccountToken(token))
       return this.#authenticateVerified(await serviceAccounts.verify(token, this.#signersTimeMs()))
@@ -293,6 +295,9 @@ export class Authenticator {
     })
     if (found === undefined) throw insiError('AUTHENTICATION_FAILED')
     const { content, expiresAtMs, grants, identity, isLink } = found
+    // The leader runs the token's jobs, so it has to know its rules.
+    if (grants.some(({ rules }) => rules.some(isOf09)) && replicator.channel.commandVersion < VERSION_OF_0_9)
+      throw insiError('UPGRADE_PENDING')
     const id = tokenDigest(identity).toString('base64', 0, TOKEN_ID_BYTES)
     return this.#authenticateBehindBarrier(this.#remember(token, content, { id, grants, expiresAtMs, isLink }))
   }

@@ -1,6 +1,6 @@
 // Decides what a caller may do, and whether a grant is covered by another.
 import { insiError } from '../../contract/errors.ts'
-import { PERMISSIONS, SPACES, isNarrow } from '../../contract/grant.ts'
+import { PERMISSIONS, SPACES, hasPermission, isNarrow } from '../../contract/grant.ts'
 import type { Grant, GrantSpace, Permission, Rule } from '../../contract/grant.ts'
 import type { Input } from '../../contract/route.ts'
 import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
@@ -10,7 +10,7 @@ import type { Caller, Holder } from '../requests/caller.ts'
 import { latin1OfTopic, unsharded } from '../streams/events/binary-topics.ts'
 import { coversTopics, parsePattern } from '../streams/events/topics.ts'
 
-type Granted = Holder & Pick<Caller, 'grants'>
+export type Granted = Holder & Pick<Caller, 'grants'>
 
 /** Whether a pattern allows everything that another one does. */
 const COVERS = {
@@ -51,7 +51,7 @@ export function requireAccess(
     // Each permission can come from a different rule.
     for (const permission of needs.length === 0 ? [undefined] : needs) {
       const permitted = permission === undefined ? rules : withPermission(caller, rules, permission)
-      const named = permitted.length < rules.length ? permission : undefined
+      const named = permitted.length < rules.length ? nameFor(permission, rules) : undefined
       const found = space === undefined ? permitted : withSpace(caller, permitted, space, named)
       grants.push({
         rules: found,
@@ -75,11 +75,19 @@ export function mayUse(caller: Granted, route: Parameters<typeof requireAccess>[
 }
 
 function withPermission(holder: Holder, rules: readonly Rule[], permission: Permission): readonly Rule[] {
-  const found = rules.filter(({ permissions }) => permissions.includes(permission))
+  const found = rules.filter((rule) => hasPermission(rule, permission))
   if (found.length > 0) return found
-  const lack = `${subjectOf(holder)} does not have the permission "${permission}"`
+  const lack = `${subjectOf(holder)} does not have the permission "${nameFor(permission, rules)}"`
+  if (permission === 'write' && rules.some(onlyAppends))
+    throw insiError('PERMISSION_DENIED', `${lack}. With "append", it can only use XADD with the ID *, without trimming`)
   throw insiError('PERMISSION_DENIED', lack + adviceFor(holder, permission))
 }
+
+const onlyAppends = (rule: Rule): boolean => hasPermission(rule, 'append') && !hasPermission(rule, 'write')
+
+/** A refusal only mentions `append` to those who have it. */
+const nameFor = (permission: Permission | undefined, rules: readonly Rule[]): Permission | undefined =>
+  permission === 'append' && !rules.some(onlyAppends) ? 'write' : permission
 
 function adviceFor({ account, tokenId }: Holder, permission: Permission): string {
   if (tokenId !== undefined && permission === 'manage') return '. This needs an API key'
@@ -154,7 +162,7 @@ function outermost(prefixes: readonly Buffer[]): Buffer[] {
 /** Whether the caller may change any value or cache entry. */
 export function mayWriteKeys({ grants }: Granted): boolean {
   return grants.every(({ rules }) =>
-    rules.some(({ permissions, spaces }) => permissions.includes('write') && spaces.some((one) => one !== 'blob')),
+    rules.some((rule) => hasPermission(rule, 'append') && rule.spaces.some((one) => one !== 'blob')),
   )
 }
 
@@ -245,6 +253,24 @@ export function requireTopic(access: Access, topic: string): void {
   }
 }
 
+/** The largest value or member that the caller may write to a key. Throws PERMISSION_DENIED. */
+export function valueBytesMaxOf(caller: Granted, permission: Permission, space: GrantSpace, key: Uint8Array): number {
+  return bytesMaxOf(requireAccess(caller, { needs: [permission], space }), (rule) => hasKey(rule, key))
+}
+
+/** The same for an event. */
+export function eventBytesMaxOf(caller: Granted, topic: string): number {
+  return bytesMaxOf(requireAccess(caller, { needs: ['publish'] }), (rule) => hasTopic(rule, topic))
+}
+
+/** In each grant, the most generous rule counts. */
+function bytesMaxOf({ grants }: Access, applies: (rule: Rule) => boolean): number {
+  return Math.min(...grants.map(({ rules }) => Math.max(0, ...rules.filter(applies).map(valueLimitOf))))
+}
+
+const valueLimitOf = ({ maxValueBytes }: Rule): number => maxValueBytes ?? Infinity
+const uploadLimitOf = (rule: Rule): number => rule.maxUploadBytes ?? valueLimitOf(rule)
+
 /** What is known about a file so far. */
 export interface KnownFile {
   readonly key?: Uint8Array | undefined
@@ -262,7 +288,7 @@ export function requireUpload(caller: Granted, { contentType, key, sizeBytes = 0
     const withKey = rules.filter((rule) => key === undefined || hasKey(rule, key))
     const withType = withKey.filter(({ uploadTypes }) => contentType === undefined || hasType(uploadTypes, contentType))
     if (withType.length === 0) throw refusal(caller, 'upload files of the type', withKey, 'uploadTypes')
-    bytesMax = Math.min(bytesMax, Math.max(...withType.map(({ maxUploadBytes }) => maxUploadBytes ?? Infinity)))
+    bytesMax = Math.min(bytesMax, Math.max(...withType.map(uploadLimitOf)))
   }
   if (sizeBytes <= bytesMax) return bytesMax
   const limit = mayQuote(String(bytesMax)) ? `up to ${bytesMax} bytes` : 'a smaller size'
@@ -283,15 +309,18 @@ export function mayGrant({ grants }: Granted, { requestsPerSecond, rules }: Gran
 /** Whether `own` allows everything that `rule` allows with this permission. */
 function covers(own: Rule, rule: Rule, permission: Permission): boolean {
   const usesKeys = permission !== 'publish' && permission !== 'subscribe'
-  const usesTopics = permission !== 'read' && permission !== 'write'
+  const usesTopics = !usesKeys || permission === 'manage'
+  const changes = permission === 'write' || permission === 'append'
+  const hasSizes = permission === 'publish' || (changes && rule.spaces.some((space) => space !== 'blob'))
   const uploads = permission === 'write' && rule.spaces.includes('blob')
   return (
-    own.permissions.includes(permission) &&
+    hasPermission(own, permission) &&
+    (!hasSizes || valueLimitOf(rule) <= valueLimitOf(own)) &&
     (!usesKeys || rule.spaces.every((space) => own.spaces.includes(space))) &&
     (!usesKeys || isWithin('keyPrefixes', rule.keyPrefixes, own.keyPrefixes)) &&
     (!usesTopics || isWithin('topics', rule.topics ?? (permission === 'manage' ? ['>'] : null), own.topics)) &&
     (!uploads || isWithin('uploadTypes', rule.uploadTypes, own.uploadTypes)) &&
-    (!uploads || (rule.maxUploadBytes ?? Infinity) <= (own.maxUploadBytes ?? Infinity))
+    (!uploads || uploadLimitOf(rule) <= uploadLimitOf(own))
   )
 }
 
@@ -299,7 +328,8 @@ function covers(own: Rule, rule: Rule, permission: Permission): boolean {
 export function commonRules(ones: readonly Rule[], others: readonly Rule[]): Rule[] {
   const rules = ones.flatMap((one) =>
     others.map((other): Rule => {
-      const sizes = [one.maxUploadBytes, other.maxUploadBytes].filter((size) => size !== null)
+      const maxValueBytes = Math.min(valueLimitOf(one), valueLimitOf(other))
+      const hasUploadLimit = (one.maxUploadBytes ?? other.maxUploadBytes) !== null
       const common = (name: PatternName): readonly string[] | null => {
         const [own, their] = [one[name], other[name]]
         if (own === null || their === null) return own ?? their
@@ -308,15 +338,18 @@ export function commonRules(ones: readonly Rule[], others: readonly Rule[]): Rul
         return [...new Set([...within(own, their), ...within(their, own)])]
       }
       return {
-        permissions: one.permissions.filter((permission) => other.permissions.includes(permission)),
+        permissions: permissionsOf([one, other]).filter(
+          (name) => hasPermission(one, name) && hasPermission(other, name),
+        ),
         spaces: one.spaces.filter((space) => other.spaces.includes(space)),
         keyPrefixes: common('keyPrefixes'),
         ...(other.keys && { keys: other.keys.filter((key) => hasName(one, Buffer.from(key))) }),
         ...(other.db !== undefined && { db: other.db }),
         topics: common('topics'),
         ...(other.topicNames && { topicNames: other.topicNames.filter((topic) => hasTopic(one, topic)) }),
-        maxUploadBytes: sizes.length === 0 ? null : Math.min(...sizes),
+        maxUploadBytes: hasUploadLimit ? Math.min(uploadLimitOf(one), uploadLimitOf(other)) : null,
         uploadTypes: common('uploadTypes'),
+        ...(maxValueBytes !== Infinity && { maxValueBytes }),
       }
     }),
   )

@@ -11,9 +11,10 @@ const ADVICE = {
 }
 
 /** A rule that names neither keys nor topics is for the whole tenant. Throws MISSING_FIELD. */
-export function newRuleOf(asked: AskedRule): Rule {
+export function newRuleOf({ maxValueBytes = null, ...asked }: AskedRule): Rule {
   const named = SCOPES.filter((scope) => asked[scope] !== null)
-  const rule = { ...asked, permissions: asked.permissions ?? named.flatMap((scope) => PERMISSIONS_OF_SCOPE[scope]) }
+  const implied = named.flatMap((scope) => PERMISSIONS_OF_SCOPE[scope]).filter((one) => one !== 'append')
+  const rule = { ...asked, permissions: asked.permissions ?? implied, ...(maxValueBytes !== null && { maxValueBytes }) }
   if (rule.permissions.length === 0)
     throw insiError(
       'MISSING_FIELD',

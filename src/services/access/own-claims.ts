@@ -8,7 +8,7 @@ const RESTRICTIONS = [
   /^(permi(t|ssion)|perms?$|rights?$|allow(ed|s|list)?$|grants?$|acls?$|can$|den(y|ied)|restrict|(read|write)?only$)/,
   /^((exact|allowed)?keys$|keynames$|exact(key|topic)s?$|(allowed)?(key)?(prefix|pattern)|paths$|startswith)/,
   /^(allowed)?(topic|channels|(data|key)?spaces?$|upload(mime|media|content|file)?types?$)/,
-  /^(max(imum)?upload(size|bytes)?|upload(size|bytes|limit|max)+)$/,
+  /^(max(imum)?upload(size|bytes)?|upload(size|bytes|limit|max)+|maxvalue(size|bytes)+)$/,
 ]
 /** Inside another claim, these describe something of the application, such as a plan. */
 const TOP_LEVEL_RESTRICTIONS = [

@@ -178,6 +178,13 @@ export const LIMITS = {
     effect: '`KEY_TOO_LARGE`',
     isCauseOf: error('KEY_TOO_LARGE'),
   },
+  ruleValue: {
+    reason: 'size',
+    name: 'size limit of an API key or token',
+    size: () => 'its `max_value_bytes`',
+    remedy: 'another key',
+    effect: '`VALUE_TOO_LARGE`, or `ERR Value is too large`',
+  },
   redisValue: {
     reason: 'size',
     name: 'size limit for a Redis value, member or field',

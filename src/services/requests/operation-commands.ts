@@ -6,6 +6,7 @@ import type { ParsedVariant } from '../../contract/parsed-input.ts'
 import type { OPERATIONS } from '../../contract/transaction-routes.ts'
 import type { OperationCommand, ReceiptCommand, Space } from '../../state/commands/commands.ts'
 import type { Copy, Patch, Put, Update } from '../../state/commands/update-codec.ts'
+import { requireSize } from '../access/value-sizes.ts'
 import type { Caller } from './caller.ts'
 
 export type ParsedOperation = ParsedVariant<typeof OPERATIONS>
@@ -39,7 +40,7 @@ export interface OperationOptions {
   readonly retainSizeBytes: number
 }
 
-/** Turns an operation of a caller into a command. */
+/** Turns an operation of a caller into a command. Throws VALUE_TOO_LARGE if it exceeds a limit of the caller's rules. */
 export type TranslateOperation = (caller: Caller, operation: StoreOperation) => OperationCommand
 
 const keptTtlOf = ({ keepTtl }: RequestOf<'set' | 'cas'>) => (keepTtl ? ({ keepsTtl: true } as const) : undefined)
@@ -48,7 +49,9 @@ export function createCommandOf(
   clock: Clock,
   { evict, retainMs, retainSizeBytes, standardTtlMs }: OperationOptions,
 ): TranslateOperation {
-  return ({ tenantId }, operation) => {
+  return (caller, operation) => {
+    requireSize(caller, operation)
+    const { tenantId } = caller
     const timeMs = clock.nowMs()
     if (operation.op === 'publish') {
       const { data, topic } = operation

@@ -16,6 +16,7 @@ import type { LongCollection } from '../../contract/insight-routes.ts'
 import { WAIT_MS_MAX, waitedMsOf } from '../../state/fetching.ts'
 import type { Abortable, GroupsPage, IterateOptions, ListPage, Lists, StoredRecord } from '../../state/state-reader.ts'
 import { UNITS } from '../admission/work.ts'
+import { requireSize } from '../access/value-sizes.ts'
 import type { Parts } from '../parts.ts'
 import type { Caller } from '../requests/caller.ts'
 import { stepOf } from '../requests/idempotency.ts'
@@ -177,7 +178,9 @@ export function createKeyValues(
 
   /** Until all members support `kv.decrement`, 0 is also the floor of a negative number. */
   async function decrement(caller: Caller, { key, ttlMs, value: delta }: RequestOf<'bump'>): Promise<AppliedResult> {
+    const bump = { op: 'bump', space, key, value: delta, min: 0n, ttlMs } as const
     if (replicator.channel.commandVersion >= VERSION_OF_0_9) {
+      requireSize(caller, bump)
       const target = { timeMs: clock.nowMs(), space, tenantId: caller.tenantId, key }
       try {
         return await proposer.applyFor(caller, { type: 'kv.decrement', ...target, ttlMs: ttlMs ?? 0, delta })
@@ -185,7 +188,7 @@ export function createKeyValues(
         if (!(error instanceof InsiError && error.code === 'UPGRADE_PENDING')) throw error
       }
     }
-    return run(caller, { op: 'bump', space, key, value: delta, min: 0n, ttlMs })
+    return run(caller, bump)
   }
 
   return {

@@ -3,7 +3,7 @@ import { nullable, uint } from '../../base/binary-fields.ts'
 import type { Field } from '../../base/binary-fields.ts'
 import { MalformedBytes } from '../../base/byte-codec.ts'
 import type { ByteReader } from '../../base/byte-codec.ts'
-import { ANY_UPLOAD, PERMISSIONS, SPACES, isSimple } from '../../contract/grant.ts'
+import { ANY_UPLOAD, PERMISSIONS, SPACES, isOf09, isSimple } from '../../contract/grant.ts'
 import type { Grant, Rule } from '../../contract/grant.ts'
 
 // The binary format of a tenant's limits:
@@ -73,13 +73,17 @@ export const allLimits: Field<TenantLimits> = {
 //   others  count u8 | RULES_FOLLOW u16 | rules | requestsPerSecond u32
 //   rule    permissions u8 | keyPrefixes | topics | uploadTypes | maxUploadBytes as a nullable varint
 //
-// The `permissions` byte has one bit per permission, in the order of PERMISSIONS, followed by one for each of the SPACES that the key
+// If a rule needs version 13, the mark is RULES_OF_0_9_FOLLOW, and each rule ends with: append u8 | maxValueBytes as a nullable varint.
+//
+// The `permissions` byte has one bit for each of PERMISSION_BITS, followed by one for each of the SPACES that the key
 // cannot use. All bits are taken. If the first byte is 0, there is no grant, and nothing follows. Lists start with their length as u16, or
 // NO_LIST. A rate of 0 means that there is no limit.
 
 const NO_LIST = 0xffff
 /** In the place of the length of a list, this marks the longer format. */
 const RULES_FOLLOW = 0xfffe
+const RULES_OF_0_9_FOLLOW = 0xfffd
+const PERMISSION_BITS = PERMISSIONS.filter((one) => one !== 'append')
 const sizeOrNull = nullable(uint)
 
 export const grantOrNull: Field<Grant | null> = {
@@ -88,11 +92,20 @@ export const grantOrNull: Field<Grant | null> = {
       writer.uint8(0)
       return
     }
-    const isLong = !isSimple(grant.rules)
-    if (isLong) writer.uint8(grant.rules.length).uint16(RULES_FOLLOW)
-    for (const { keyPrefixes, maxUploadBytes, permissions, spaces, topics, uploadTypes } of grant.rules) {
+    const isNew = grant.rules.some(isOf09)
+    const isLong = isNew || !isSimple(grant.rules)
+    if (isLong) writer.uint8(grant.rules.length).uint16(isNew ? RULES_OF_0_9_FOLLOW : RULES_FOLLOW)
+    for (const {
+      keyPrefixes,
+      maxUploadBytes,
+      maxValueBytes,
+      permissions,
+      spaces,
+      topics,
+      uploadTypes,
+    } of grant.rules) {
       const bits = [
-        ...PERMISSIONS.map((one) => permissions.includes(one)),
+        ...PERMISSION_BITS.map((one) => permissions.includes(one)),
         ...SPACES.map((one) => !spaces.includes(one)),
       ]
       writer.uint8(bits.reduce((byte, isSet, at) => (isSet ? byte | (1 << at) : byte), 0))
@@ -101,6 +114,7 @@ export const grantOrNull: Field<Grant | null> = {
         for (const text of texts ?? []) writer.text(text)
       }
       if (isLong) sizeOrNull.write(writer, maxUploadBytes)
+      if (isNew) sizeOrNull.write(writer.uint8(Number(permissions.includes('append'))), maxValueBytes ?? null)
     }
     writer.uint32(grant.requestsPerSecond ?? 0)
   },
@@ -109,21 +123,29 @@ export const grantOrNull: Field<Grant | null> = {
     if (first === 0) return null
     const second = reader.uint16()
     const rules =
-      second === RULES_FOLLOW
-        ? Array.from({ length: first }, () => ({
-            ...readRule(reader, reader.uint8(), reader.uint16()),
-            uploadTypes: readTexts(reader),
-            maxUploadBytes: sizeOrNull.read(reader),
-          }))
+      second === RULES_FOLLOW || second === RULES_OF_0_9_FOLLOW
+        ? Array.from({ length: first }, () => readLongRule(reader, second === RULES_OF_0_9_FOLLOW))
         : [readRule(reader, first, second)]
     return { rules, requestsPerSecond: reader.uint32() || null }
   },
 }
 
+function readLongRule(reader: ByteReader, isNew: boolean): Rule {
+  const rule = {
+    ...readRule(reader, reader.uint8(), reader.uint16()),
+    uploadTypes: readTexts(reader),
+    maxUploadBytes: sizeOrNull.read(reader),
+  }
+  if (!isNew) return rule
+  const permissions = reader.flag() ? [...rule.permissions, 'append' as const] : rule.permissions
+  const maxValueBytes = sizeOrNull.read(reader)
+  return { ...rule, permissions, ...(maxValueBytes !== null && { maxValueBytes }) }
+}
+
 function readRule(reader: ByteReader, bits: number, prefixCount: number): Rule {
   return {
-    permissions: PERMISSIONS.filter((_, at) => (bits & (1 << at)) !== 0),
-    spaces: SPACES.filter((_, at) => (bits & (1 << (PERMISSIONS.length + at))) === 0),
+    permissions: PERMISSION_BITS.filter((_, at) => (bits & (1 << at)) !== 0),
+    spaces: SPACES.filter((_, at) => (bits & (1 << (PERMISSION_BITS.length + at))) === 0),
     keyPrefixes: readTexts(reader, prefixCount),
     topics: readTexts(reader),
     ...ANY_UPLOAD,

@@ -1,5 +1,6 @@
 // The commands for the entries of streams.
 import { pack } from '../../../collections/nodes.ts'
+import { word } from '../../protocol/arguments.ts'
 import { wrongCount } from '../../protocol/errors.ts'
 import type { Call } from '../call.ts'
 import { command } from '../command.ts'
@@ -151,7 +152,10 @@ function setId(call: Call, [key, idText, ...options]: readonly string[]): void {
 }
 
 export const STREAM_COMMANDS: Commands = {
-  XADD: command(-5, 'set', add),
+  XADD: command(-5, 'set', add, {
+    // An explicit ID could block the stream for all later entries.
+    onlyAppends: (args) => word(args[word(args[2]) === 'NOMKSTREAM' ? 3 : 2]) === '*',
+  }),
   XTRIM: command(-4, 'delete', (call, [key, ...args]) => {
     const [trimming] = trimmingOf(args, false)
     call.out.integer(trim(new Stream(call, key), trimming))

@@ -122,14 +122,18 @@ const operationsOf = (whole: { tenantId: number; timeMs: number }) =>
 const whole = fc.record({ tenantId, timeMs: uint48 })
 
 const texts = fc.option(fc.array(text, { maxLength: 3 }))
-const rule = fc.record({
-  permissions: fc.subarray([...PERMISSIONS], { minLength: 1 }),
-  spaces: fc.subarray([...SPACES]),
-  keyPrefixes: texts,
-  topics: texts,
-  uploadTypes: fc.oneof(fc.constant(null), texts),
-  maxUploadBytes: fc.oneof(fc.constant(null), uint48),
-})
+const rule = fc.record(
+  {
+    permissions: fc.subarray([...PERMISSIONS], { minLength: 1 }),
+    spaces: fc.subarray([...SPACES]),
+    keyPrefixes: texts,
+    topics: texts,
+    uploadTypes: fc.oneof(fc.constant(null), texts),
+    maxUploadBytes: fc.oneof(fc.constant(null), uint48),
+    maxValueBytes: uint48,
+  },
+  { requiredKeys: ['permissions', 'spaces', 'keyPrefixes', 'topics', 'uploadTypes', 'maxUploadBytes'] },
+)
 const grant = fc.option(
   fc.record({
     rules: fc.array(rule, { minLength: 1, maxLength: 2 }),
