@@ -13,7 +13,7 @@ import { isRepeated, newUuid, once, stepOf } from '../requests/idempotency.ts'
 import type { Requester } from '../requests/idempotency.ts'
 import type { ApiKeyParts } from './api-key-parts.ts'
 import { hasKeyQuota, noRoomForOverlap } from './api-keys.ts'
-import { inBatches } from './key-batches.ts'
+import { eachKey, inBatches } from './key-batches.ts'
 import { PLACEHOLDER_DIGEST, isPlaceholder, overlapFor } from './replaced-keys.ts'
 import { tokenDigest } from './tokens.ts'
 
@@ -23,7 +23,6 @@ const ROUNDS_MAX = 6
 const AUDITED_KEYS_MAX = 1_000
 /** The UUIDs of the keys that a request creates for one purpose are the same from here on, so that a repetition recognizes them. */
 const MARK_OFFSET = 18
-const TOKENS_PER_TURN = 1_000
 
 const isLastingAlias = (key: KeyRecord): boolean => key.kind === 'alias' && !isReplaced(key) && !isPlaceholder(key)
 
@@ -51,14 +50,14 @@ export async function rotateAll(
   const { tenantId } = first ?? authenticator.resolve(authenticator.tenantKeyOf(tenant)).tenant
   const nameNow = (): string => reader.tenant(tenantId)?.name ?? ''
   const ownKey = (): KeyRecord | undefined => reader.key(reader.tenant(tenantId)?.keyUuid ?? '')
-  const allKeys = (): KeyRecord[] => [ownKey() ?? []].flat().concat(reader.keysOf(tenantId).toArray())
   const isOld = (key: KeyRecord, round: number): boolean =>
     (key.expiresAtMs || Infinity) > reader.timeMs + (round === 0 && !isReplaced(key) ? 0 : overlapMs) &&
-    !(isMade('key', key) || isMade('unused', key) || isCurrentChosen(key))
+    !(isMade('key', key) || isCurrentChosen(key))
 
   const hasQuota = hasKeyQuota(deps)
   const unchecked = hasQuota ? ({ check: 'none' } as const) : {}
-  const hasRoomFor = (count: number): boolean => hasQuota || allKeys().length - 1 + count <= KEYS_BEFORE_QUOTA_MAX
+  const hasRoomFor = (count: number, { current, replaced } = reader.keyCounts(tenantId)): boolean =>
+    hasQuota || current + replaced + count <= KEYS_BEFORE_QUOTA_MAX
   const remove = (keyUuid: string) => proposer.submit({ type: 'key.delete', timeMs: clock.nowMs(), tenantId, keyUuid })
 
   const { audit, ...unaudited } = root
@@ -116,8 +115,11 @@ export async function rotateAll(
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       await revocations.settle()
       await replicator.readBarrier()
-      const keys = allKeys()
-      const [unused, left] = [keys.filter((key) => isMade('unused', key)), keys.filter((key) => isOld(key, round))]
+      const [unused, left]: [KeyRecord[], KeyRecord[]] = [[], []]
+      await eachKey(deps, tenantId, (key) => {
+        if (isMade('unused', key)) unused.push(key)
+        else if (isOld(key, round)) left.push(key)
+      })
       await inBatches(unused, ({ keyUuid }) => remove(keyUuid))
       if (left.length === 0) return
       requester = left.length > AUDITED_KEYS_MAX ? unaudited : root
@@ -141,7 +143,7 @@ export async function rotateAll(
   const canOverlap = (): boolean =>
     hasQuota
       ? overlapsLeft(reader.keyCounts(tenantId)) > 0
-      : hasRoomFor(allKeys().filter((key) => isOld(key, 0)).length)
+      : hasRoomFor(1 + [...reader.keysOf(tenantId)].filter((key) => isOld(key, 0)).length)
   if (!isRepeat && overlapMs > 0 && !canOverlap()) throw noRoomForOverlap(deps)
   await proposer.apply(once(root, rotationOf(must(first ?? ownKey(), 'an active entity has a key'), 'key', 'own')))
   try {
@@ -151,14 +153,15 @@ export async function rotateAll(
   } catch (error) {
     throw insiError('OUTCOME_UNKNOWN', `Some API keys may not have been replaced (${messageOf(error)}). Try again`)
   }
-  const [name, current, others] = [nameNow(), ownKey(), reader.keysOf(tenantId).toArray()]
+  const otherKeys: { readonly name: string; readonly key: string }[] = []
+  await eachKey(deps, tenantId, (key) => {
+    if (isMade('key', key) && !isReplaced(key) && key !== ownKey())
+      otherKeys.push({ name: key.name, key: codec.make(key) })
+  })
+  const current = ownKey()
   if (current === undefined) throw insiError('OUTCOME_UNKNOWN', 'The tenant was deleted or replaced meanwhile')
-  const otherKeys = []
-  for (const key of others) {
-    if (!isMade('key', key) || isReplaced(key)) continue
-    if (otherKeys.push({ name: key.name, key: codec.make(key) }) % TOKENS_PER_TURN === 0)
-      await new Promise<void>((resolve) => replicator.channel.schedule(resolve))
-  }
-  const hasChosenKey = others.some((key) => isCurrentChosen(key) && !isMade('unused', key))
-  return { name, key: codec.make(current), otherKeys, hasChosenKey }
+  const hasChosenKey = reader
+    .keysOfKind(tenantId, 'entity')
+    .some((key) => isCurrentChosen(key) && !isMade('unused', key))
+  return { name: nameNow(), key: codec.make(current), otherKeys, hasChosenKey }
 }

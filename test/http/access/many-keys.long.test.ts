@@ -159,12 +159,12 @@ test.each([0, 60_000])('a repetition completes a rotation of all keys with overl
     throw insiError('NO_LEADER')
   })
   expect(await rotateAll(overlapMs, headers)).toMatchObject({ error_type: 'OUTCOME_UNKNOWN' })
+  const { records } = await call('admin.audit', ROOT_KEY, { action: 'key' })
+  expect(records.map(({ action }) => action)).toEqual(['key.rotate-all', 'key.rotate'])
   const [rotated, repeated] = await Promise.all([rotateAll(overlapMs, headers), rotateAll(overlapMs, headers)])
   expect(rotated.other_keys.map(({ name }) => name).sort()).toEqual(names)
   expect(repeated).toEqual(rotated)
   expect(counts()).toEqual({ current: names.length, replaced: overlapMs && names.length + 1 })
-  const { records } = await call('admin.audit', ROOT_KEY, { action: 'key' })
-  expect(new Set(records.slice(0, -1).map(({ action }) => action))).toEqual(new Set(['key.rotate-all']))
 })
 
 test('a rotation of all keys outlasts its idempotency key', async () => {
