@@ -33,6 +33,7 @@ const TOPIC_LENGTH_OFFSET = 15
 const TOPIC_OFFSET = 17
 
 type TenantFacts = Omit<TenantRecord, 'tenantId'> & {
+  readonly otherKeyUuids: readonly string[]
   readonly usage: TenantUsage
   readonly window: EventWindow
   readonly epoch: number
