@@ -39,5 +39,15 @@ export type { Events, InsiEvent, SubscribeOptions, Subscription, SubscriptionEnd
 export type { Latency, Refusal, TenantReport } from '../contract/report-route.ts'
 export type { Limits, UsageAndLimits } from '../contract/tenant-routes.ts'
 export type { Aliases, CreatedEntity, EnsuredEntity, Entities, EntityDeclaration } from './tenants.ts'
-export type { KeyInfo, KeyOptions, KeyRules, TokenRules, Keys, NewKey, TokenOptions } from './keys.ts'
+export type {
+  KeyInfo,
+  KeyInfoPage,
+  KeyListOptions,
+  KeyOptions,
+  KeyRules,
+  TokenRules,
+  Keys,
+  NewKey,
+  TokenOptions,
+} from './keys.ts'
 export type { Permission, GrantSpace as Space } from '../contract/grant.ts'

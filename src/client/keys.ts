@@ -15,7 +15,7 @@ import type { CallOptions, ReadOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
 import type { HttpClient } from './transport/http.ts'
 
-type Fields = Omit<InputOf<typeof TENANT_KEYS.create>, 'name'>
+type Fields = Omit<InputOf<typeof TENANT_KEYS.create>, 'name' | 'ifAbsent'>
 /** What a new key may do, and for how long. Without `permissions`, they follow from `keyPrefixes` and `topics`. */
 export type KeyOptions = Omit<Fields, 'allow' | 'permissions'> &
   (Permitted | { readonly keyPrefixes: readonly string[] } | { readonly topics: readonly string[] })
@@ -49,6 +49,19 @@ interface TokenLimits {
   readonly db?: number
 }
 export type KeyInfo = OutputOf<typeof TENANT_KEYS.list>['keys'][number]
+export interface KeyListOptions extends ReadOptions {
+  /** Only keys whose name contains this text, in upper or lower case, or whose ID starts with it. */
+  readonly search?: string | undefined
+  /** The `next` of the previous page. */
+  readonly after?: string | null | undefined
+  /** Default: all. */
+  readonly limit?: number | undefined
+}
+/** `next` is null if there are no more keys. */
+export interface KeyInfoPage {
+  readonly keys: readonly KeyInfo[]
+  readonly next: string | null
+}
 
 /** A rule in the list of keys. */
 export type RuleInfo = Omit<NonNullable<KeyInfo['allow']>[number], 'permissions' | 'spaces'> & {
@@ -99,11 +112,17 @@ function requireSet(restrictions: Fields, names: readonly string[] = RULE_NAMES)
 export class Keys extends Resource {
   /**
    * Pass `permissions` with restrictions such as `keyPrefixes`, or several such rules in `allow`. A rule that names keys or topics must name
-   * them for each of its permissions. MISSING_FIELD, PERMISSION_DENIED, KEY_LIMIT_REACHED.
+   * them for each of its permissions. MISSING_FIELD, PERMISSION_DENIED, KEY_LIMIT_REACHED. With `ifAbsent`, KEY_NAME_TAKEN if a key has
+   * this name.
    */
-  async create(name: string, rights: KeyOptions | KeyRules, options: CallOptions = {}): Promise<NewKey> {
+  async create(
+    name: string,
+    rights: KeyOptions | KeyRules,
+    options: CallOptions & { readonly ifAbsent?: boolean | undefined } = {},
+  ): Promise<NewKey> {
     requireSet(rights)
-    return this.http.ask(TENANT_KEYS.create, { name, ...rights }, options)
+    const { ifAbsent, ...others } = checked(options, 'ifAbsent')
+    return this.http.ask(TENANT_KEYS.create, { name, ifAbsent, ...rights }, others)
   }
 
   /**
@@ -121,9 +140,29 @@ export class Keys extends Resource {
     return this.http.ask(TENANT_KEYS.own, {}, options)
   }
 
-  /** The tenant's own key comes first. */
-  async list(options: ReadOptions = {}): Promise<readonly KeyInfo[]> {
-    return (await this.http.ask(TENANT_KEYS.list, {}, options)).keys
+  /** Lists all keys, or the first `limit`. The tenant's own key comes first, then the oldest. */
+  async list(options: KeyListOptions = {}): Promise<readonly KeyInfo[]> {
+    return (await this.page(options)).keys
+  }
+
+  /** The same with `next`, which is the `after` of the next page. Only the last page has fewer than `limit` keys. */
+  async page(options: KeyListOptions = {}): Promise<KeyInfoPage> {
+    const { after, limit = 0, search, ...others } = checked(options, 'after', 'limit', 'search')
+    requireArgument(Number.isInteger(limit), 'limit must be a whole number')
+    const wanted = limit > 0 ? limit : Infinity
+    const keys: KeyInfo[] = []
+    let next = after ?? null
+    do {
+      const fields = {
+        search: search || undefined,
+        after: next ?? undefined,
+        limit: limit > 0 ? limit - keys.length : undefined,
+      }
+      const page = await this.http.ask(TENANT_KEYS.list, fields, others)
+      keys.push(...page.keys)
+      next = page.next ?? null
+    } while (next !== null && keys.length < wanted)
+    return { keys, next }
   }
 
   /**
@@ -136,8 +175,8 @@ export class Keys extends Resource {
   }
 
   /**
-   * Deletes a key, given as itself, its ID or its name, and the replaced keys with its name and rights. Resolves when no node accepts them
-   * anymore. API_KEY_NOT_FOUND.
+   * Deletes a key, given as itself or its ID, and the replaced keys with its name and rights. With a name, deletes all keys with that name
+   * that the caller may change. Resolves when no node accepts them anymore. API_KEY_NOT_FOUND.
    */
   async delete(key: string, options: CallOptions = {}): Promise<void> {
     await this.http.ask(TENANT_KEYS.delete, { key }, options)

@@ -25,6 +25,7 @@ export function quotasOf({ limits, usage }: UsageAndLimits, { rates }: TenantRep
     quota('Cache', usage.memoryBytes, limits.memoryBytes, sizeText),
     quota('Events in 24 hours', usage.events, limits.eventsPerDay),
     quota('Subscribers', usage.subscribers, limits.subscribers),
+    ...(usage.apiKeys === undefined ? [] : [quota('API keys', usage.apiKeys, limits.apiKeys)]),
     quota('Data requests a second', rates.dataRequestsPerSecond, limits.dataRequestsPerSecond),
     quota('Event requests a second', rates.eventRequestsPerSecond, limits.eventRequestsPerSecond),
     ...(rates.key === null

@@ -9,6 +9,9 @@ import { ClientError, requireArgument, requireKnown } from './errors.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
 
+/** The response only starts when each of up to 100,000 API keys has been replaced. */
+const ROTATION_TIMEOUT_MS = 10 * 60_000
+
 /** A new tenant. */
 export type CreatedEntity = OutputOf<typeof KEYS.create>
 
@@ -45,7 +48,11 @@ export class Entities extends Resource {
     options: CallOptions = {},
   ): Promise<OutputOf<typeof TENANT_ROTATE>> {
     requireKnown(rotation, ['overlapMs'])
-    return this.http.ask(TENANT_ROTATE, { ...rotation, tenant }, options)
+    return this.http.ask(
+      TENANT_ROTATE,
+      { ...rotation, tenant },
+      { ...options, timeoutMs: options.timeoutMs ?? ROTATION_TIMEOUT_MS },
+    )
   }
 
   /** Deletes a tenant with its aliases and data, or just the alias if `key` is one. API_KEY_NOT_FOUND, and INVALID_TARGET_KEY for a replaced key. */
@@ -81,6 +88,7 @@ const LIMIT_NAMES: readonly (keyof LimitChanges)[] = [
   'memoryBytes',
   'eventsPerDay',
   'subscribers',
+  'apiKeys',
   'dataRequestsPerSecond',
   'eventRequestsPerSecond',
 ]

@@ -245,6 +245,7 @@ export const METHODS: Readonly<Record<string, Method>> = {
   ],
   'Keys.own': [async ({ insi, options }) => typeof (await insi.keys.own(options)), 'object'],
   'Keys.list': [async ({ insi, options }) => (await insi.keys.list(options)).length > 0, true],
+  'Keys.page': [async ({ insi, options }) => (await insi.keys.page(options)).next, null],
   'Keys.rotate': [
     async ({ insi, options }) =>
       (await insi.keys.rotate((await insi.keys.create('a', READ)).id, options)).key.slice(0, 5),

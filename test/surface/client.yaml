@@ -179,6 +179,7 @@ insi-client:
       - IDEMPOTENCY_KEY_REUSED
       - IDEMPOTENCY_KEY_TOO_NEW
       - IDEMPOTENCY_KEY_UNSUPPORTED
+      - IDENTITY_CHANGED
       - IDENTITY_CORRUPT
       - IDENTITY_MISMATCH
       - INEXACT_NUMBER
@@ -203,6 +204,7 @@ insi-client:
       - KEY_EXISTS
       - KEY_IS_ALIAS
       - KEY_LIMIT_REACHED
+      - KEY_NAME_TAKEN
       - KEY_NOT_FOUND
       - KEY_TOO_LARGE
       - LISTEN_FAILED
@@ -263,8 +265,6 @@ insi-client:
       - VALUE_TOO_LARGE
       - WATCH_TOO_OLD
       - WRONG_TYPE
-      - IDENTITY_CHANGED
-      - KEY_NAME_TAKEN
     argument 2: string
     argument 3: as ErrorFacts
     argument 4: unknown
@@ -331,6 +331,7 @@ insi-client:
     - IDEMPOTENCY_KEY_REUSED
     - IDEMPOTENCY_KEY_TOO_NEW
     - IDEMPOTENCY_KEY_UNSUPPORTED
+    - IDENTITY_CHANGED
     - IDENTITY_CORRUPT
     - IDENTITY_MISMATCH
     - INTEGER_OVERFLOW
@@ -353,6 +354,7 @@ insi-client:
     - KEY_EXISTS
     - KEY_IS_ALIAS
     - KEY_LIMIT_REACHED
+    - KEY_NAME_TAKEN
     - KEY_NOT_FOUND
     - KEY_TOO_LARGE
     - LISTEN_FAILED
@@ -406,8 +408,6 @@ insi-client:
     - VALUE_TOO_LARGE
     - WATCH_TOO_OLD
     - WRONG_TYPE
-    - IDENTITY_CHANGED
-    - KEY_NAME_TAKEN
   ApiKey:
     string: string
     function:
@@ -830,6 +830,7 @@ insi-client:
       - disk
       - events
       - flush
+      - keys
       - memory
       - permission
       - protocol
@@ -837,7 +838,6 @@ insi-client:
       - size
       - subscribers
       - time
-      - keys
     cause: string
     limit: string | null
     count: number
@@ -958,7 +958,6 @@ insi-client:
         maxValueBytes?: number | null
   KeyOptions:
     permissions:
-      ifAbsent?: boolean | null
       keyPrefixes?: readonly string[] | null
       maxUploadBytes?: number | null
       maxValueBytes?: number | null
@@ -973,7 +972,6 @@ insi-client:
       permissions:
         ReadonlyArray of: as Permission
     keyPrefixes:
-      ifAbsent?: boolean | null
       keyPrefixes?: readonly string[] | null
       maxUploadBytes?: number | null
       maxValueBytes?: number | null
@@ -987,7 +985,6 @@ insi-client:
       uploadTypes?: readonly string[] | null
       keyPrefixes: readonly string[]
     topics:
-      ifAbsent?: boolean | null
       keyPrefixes?: readonly string[] | null
       maxUploadBytes?: number | null
       maxValueBytes?: number | null
@@ -1041,7 +1038,6 @@ insi-client:
     id: string
     key: string
   TokenOptions:
-    ifAbsent?: boolean | null
     keyPrefixes?: readonly string[] | null
     maxUploadBytes?: number | null
     maxValueBytes?: number | null
@@ -1059,12 +1055,12 @@ insi-client:
     db?: number
     allKeys?: boolean
   Permission:
+    - append
     - manage
     - publish
     - read
     - subscribe
     - write
-    - append
   Space:
     - blob
     - cache
@@ -2185,6 +2181,20 @@ insi-client:
       argument 1: string
       argument 2: as CallOptions
       returns: Promise<void>
+  KeyInfoPage:
+    keys:
+      ReadonlyArray of: as KeyInfo
+    next: string | null
+  KeyListOptions:
+    search?: string
+    after?: string | null
+    limit?: number
+    signal?: AbortSignal
+    timeoutMs?: number
+    waitForReady?: boolean
+    consistency?:
+      - linearizable
+      - local
   Keys:
     create:
       required arguments: '2'
@@ -2192,7 +2202,6 @@ insi-client:
       argument 2:
         allow: as KeyRules
         permissions:
-          ifAbsent?: boolean | null
           keyPrefixes?: readonly string[] | null
           maxUploadBytes?: number | null
           maxValueBytes?: number | null
@@ -2207,7 +2216,6 @@ insi-client:
           permissions:
             ReadonlyArray of: as Permission
         keyPrefixes:
-          ifAbsent?: boolean | null
           keyPrefixes?: readonly string[] | null
           maxUploadBytes?: number | null
           maxValueBytes?: number | null
@@ -2221,7 +2229,6 @@ insi-client:
           uploadTypes?: readonly string[] | null
           keyPrefixes: readonly string[]
         topics:
-          ifAbsent?: boolean | null
           keyPrefixes?: readonly string[] | null
           maxUploadBytes?: number | null
           maxValueBytes?: number | null
@@ -2234,7 +2241,10 @@ insi-client:
           ttlMs?: number | null
           uploadTypes?: readonly string[] | null
           topics: readonly string[]
-      argument 3: as CallOptions
+      argument 3:
+        signal?: AbortSignal
+        timeoutMs?: number
+        ifAbsent?: boolean
       returns:
         Promise of: as NewKey
     createToken:
@@ -2281,10 +2291,15 @@ insi-client:
               db?: number
     list:
       required arguments: '0'
-      argument 1: as ReadOptions
+      argument 1: as KeyListOptions
       returns:
         Promise of:
           ReadonlyArray of: as KeyInfo
+    page:
+      required arguments: '0'
+      argument 1: as KeyListOptions
+      returns:
+        Promise of: as KeyInfoPage
     rotate:
       required arguments: '1'
       argument 1: string

@@ -82,3 +82,15 @@ test('keys() skips no key if others are deleted while it reads', async () => {
   }
   expect(found).toHaveLength(25_000)
 })
+
+test('a list of API keys continues after a short or empty page', async () => {
+  const rights = { permissions: null, spaces: null, key_prefixes: null, topics: null, requests_per_second: null }
+  const listed = { ...rights, kind: 'key', name: '', created_at: 'now', expires_at: null, last_used_at: null }
+  const pages = [['a'], [], ['b'], ['c']]
+  server.script = ({ query }) => {
+    const at = Number(query['after'] ?? 0)
+    return json({ keys: pages[at]?.map((id) => ({ ...listed, id })), next: at < 3 ? String(at + 1) : null })
+  }
+  expect((await client.keys.list()).map(({ id }) => id)).toEqual(['a', 'b', 'c'])
+  expect(await client.keys.page({ limit: 2 })).toMatchObject({ keys: [{ id: 'a' }, { id: 'b' }], next: '3' })
+})

@@ -1,18 +1,19 @@
 // Responses from the server and the corresponding results of the client, shared by several tests.
 export const LIMITS = {
-  usage: { bytes_on_disk: 1, bytes_in_memory: 2, events_emitted: 3, subscribers: 4 },
+  usage: { bytes_on_disk: 1, bytes_in_memory: 2, events_emitted: 3, subscribers: 4, api_keys: 7 },
   max_limits: {
     bytes_on_disk: 10,
     bytes_in_memory: 20,
     events_emitted: 30,
     subscribers: 40,
+    api_keys: 70,
     rate_per_second_data_limit: 50,
     rate_per_second_event_limit: 60,
   },
 }
-const STORAGE_LIMITS = { diskBytes: 10, memoryBytes: 20, eventsPerDay: 30, subscribers: 40 }
+const STORAGE_LIMITS = { diskBytes: 10, memoryBytes: 20, eventsPerDay: 30, subscribers: 40, apiKeys: 70 }
 export const PARSED_LIMITS = {
-  usage: { diskBytes: 1, memoryBytes: 2, events: 3, subscribers: 4 },
+  usage: { diskBytes: 1, memoryBytes: 2, events: 3, subscribers: 4, apiKeys: 7 },
   limits: { ...STORAGE_LIMITS, dataRequestsPerSecond: 50, eventRequestsPerSecond: 60 },
 }
 export const UNLIMITED = {
@@ -20,6 +21,7 @@ export const UNLIMITED = {
   memoryBytes: null,
   eventsPerDay: null,
   subscribers: null,
+  apiKeys: null,
   dataRequestsPerSecond: null,
   eventRequestsPerSecond: null,
 }
