@@ -420,6 +420,9 @@ insic:
         --subs:
           type: integer
           default: '-1'
+        --api-keys:
+          type: integer
+          default: '-1'
         --rps-data:
           type: integer
           default: '-1'
@@ -465,6 +468,9 @@ insic:
           type: integer
           default: '-1'
         --subs:
+          type: integer
+          default: '-1'
+        --api-keys:
           type: integer
           default: '-1'
         --rps-data:
@@ -517,9 +523,14 @@ insic:
         --rules: text
         --rps: integer
         --ttl: text
+        --if-absent: no value
         --key-only: no value
     key list:
       requires: nothing
+      flags:
+        --search: text
+        --limit: integer
+        --after: text
     key rotate:
       requires: <key>
       flags:
@@ -755,6 +766,9 @@ insic:
         --subs:
           type: integer
           default: '-1'
+        --api-keys:
+          type: integer
+          default: '-1'
         --rps-data:
           type: integer
           default: '-1'
@@ -800,6 +814,9 @@ insic:
           type: integer
           default: '-1'
         --subs:
+          type: integer
+          default: '-1'
+        --api-keys:
           type: integer
           default: '-1'
         --rps-data:

@@ -34,6 +34,7 @@ const TERMINAL_LABELS: Labels = [
   ['bytes_in_memory', 'Cache:'],
   ['events_emitted', 'Events in 24 h:'],
   ['subscribers', 'Subscribers:'],
+  ['api_keys', 'API keys:'],
 ]
 
 export async function operations(context: CommandContext): Promise<void> {
@@ -186,6 +187,7 @@ const FLAG_MEMBERS: Readonly<Record<string, keyof Limits>> = {
   mem: 'memoryBytes',
   events: 'eventsPerDay',
   subs: 'subscribers',
+  'api-keys': 'apiKeys',
   'rps-data': 'dataRequestsPerSecond',
   'rps-event': 'eventRequestsPerSecond',
 }
@@ -204,6 +206,9 @@ export async function showLimits(context: CommandContext): Promise<void> {
   const client = new LimitsClient(context.http())
   const found = key === undefined ? await client.own() : await client.of(key)
   context.result(limitLines(found, key), USAGE_AND_LIMITS.toWire(found))
+  // Scripts read the lines above, so a new one could break them.
+  const [used, quota] = [found.usage.apiKeys, found.limits.apiKeys]
+  if (used !== undefined && quota !== null) context.inform('API keys', { used, quota })
 }
 
 export async function setLimits(context: CommandContext): Promise<void> {

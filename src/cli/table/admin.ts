@@ -22,6 +22,7 @@ const LIMIT_FLAGS = [
   limitFlag('--mem <size>', 'Maximum size of cache keys and values.'),
   limitFlag('--events <n>', 'Maximum events per 24 hours.'),
   limitFlag('--subs <n>', 'Maximum open subscriptions across all nodes.'),
+  limitFlag('--api-keys <n>', 'Maximum number of API keys.'),
   limitFlag('--rps-data <n>', 'Maximum requests per second for values and cache.'),
   limitFlag('--rps-event <n>', 'Maximum requests per second for events.'),
 ]
@@ -270,6 +271,7 @@ export const KEY_COMMANDS = commandsOf('key', {
       flag('--rules <json>', 'Instead of the flags above: a list of rules, as in `allow` of keys/create.', LIST),
       flag('--rps <number>', 'Allow at most this many requests per second.', { type: 'integer' }),
       flag('--ttl <duration>', 'The API key expires after this time, such as 720h. By default, it never expires.'),
+      flag('--if-absent', 'Fail if an API key with this name exists.'),
       KEY_ONLY,
     ],
     flagsAround: true,
@@ -286,8 +288,16 @@ export const KEY_COMMANDS = commandsOf('key', {
   },
   'key list': {
     summary: "List your tenant's API keys with their permissions and last use.",
+    flags: [
+      flag('--search <text>', 'Only API keys whose name contains this text, or whose ID starts with it.'),
+      flag('--limit <n>', 'Maximum number to show. By default, all are shown.', { type: 'integer' }),
+      flag('--after <position>', 'Continue a list that --limit has ended, at the position that it printed.'),
+    ],
     failure: 'Listing keys failed',
-    examples: { 'insic key list': 'shows the beginning of each API key, never all of it' },
+    examples: {
+      'insic key list': 'shows the beginning of each API key, never all of it',
+      'insic key list --search meter --limit 20': 'the oldest twenty with meter in their name',
+    },
     load: async () => (await import('../actions/keys.ts')).listApiKeys,
   },
   'key rotate': {
@@ -305,10 +315,18 @@ export const KEY_COMMANDS = commandsOf('key', {
   },
   'key delete': {
     summary: 'Revoke an API key on all nodes.',
-    details: 'Replaced API keys with the same name and rights end too. Its successor stays, unless you give its name.',
-    args: [KEY],
+    details:
+      'With a name, revokes all API keys with that name that you may change. Otherwise, replaced API keys with the same name and rights end too, but its successor stays.',
+    args: [
+      parameter('<key>', `Its name, the API key, or its ID, which is its first ${KEY_ID_CHARS} characters.`, {
+        content: 'private',
+      }),
+    ],
     failure: 'Deleting the key failed',
-    examples: { 'insic key delete insi_...': 'its open streams are closed, too' },
+    examples: {
+      'insic key delete insi_...': 'its open streams are closed, too',
+      'insic key delete meter-17': 'locks out a stolen device',
+    },
     load: async () => (await import('../actions/keys.ts')).deleteKey,
   },
   'key renew-secret': {

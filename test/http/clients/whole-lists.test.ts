@@ -76,6 +76,20 @@ test('insic lists all tenants, and the whole audit log', async () => {
   }
 })
 
+test('API keys are listed in pages and searched, and a name is only taken if it is free', async () => {
+  const names = namesOf('meter', 5)
+  for (const name of names) expect((await insic(`key add ${name} --if-absent`)).code).toBe(0)
+  expect(await insic('key add meter00000 --if-absent --key-only')).toMatchObject({ code: 1, stdout: '' })
+  const first = await insi.keys.page({ search: 'METER', limit: 2 })
+  expect(first.keys.map(({ name }) => name)).toEqual(names.slice(0, 2))
+  expect((await insic('key list --search meter --limit 2')).stderr).toContain(first.next)
+  const { stdout } = await insic(`-o json key list --search meter --after ${first.next}`)
+  expect(JSON.parse(stdout)).toMatchObject({ keys: names.slice(2).map((name) => ({ name })), next: null })
+  expect((await insic(`--root tenant set-limits ${key} --api-keys 5`)).code).toBe(0)
+  expect((await insic('tenant limits')).stderr).toContain('used=5 quota=5')
+  expect((await insic('tenant limits --report')).stdout).toMatch(/API keys +5 +5 +0\n/)
+})
+
 test('the client lists all keys', async () => {
   expect(await insi.values.iterate('many:')).toEqual(MANY)
   expect(await insi.cache.iterate('few:')).toEqual(FEW)

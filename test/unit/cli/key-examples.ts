@@ -177,7 +177,7 @@ export const KEY_EXAMPLES: readonly CommandExample[] = [
       'insi_BbBbBbBbBbBbBbBbBbBbBbBb  page: read, spaces value, keys todo:, 5 requests/s  2026-02-02T03:04Z  never',
       '',
     ].join('\n'),
-    json: { keys: LISTED_KEYS },
+    json: { keys: LISTED_KEYS, next: null },
   },
   {
     words: ['key', 'add', 'app', '--key-only'],
