@@ -1,16 +1,19 @@
 // Lists, creates and deletes a tenant's API keys.
+import { useState } from 'preact/hooks'
 import { quotedIfNeeded, requirePlainPrefixes, scopeOf } from '../client/keys.ts'
 import type { KeyInfo, RuleInfo } from '../client/keys.ts'
 import { sizeText } from '../client/monitoring.ts'
 import { PERMISSIONS, SPACES, permissionWithoutScope } from '../contract/grant.ts'
 import { KEY_USE_RESOLUTION_MS } from '../contract/limits.ts'
+import { replace, useView } from './address.ts'
+import { Search } from './admin/search.tsx'
 import { AmountField, TTL, amountOf } from './fields.tsx'
 import type { Fields } from './fields.tsx'
 import { nameText, time } from './format.ts'
 import { FormButton } from './forms.tsx'
 import { Shown, useLoaded } from './loaded.tsx'
 import { KeyText, WhileValid } from './new-key.tsx'
-import { LabeledInput, Table } from './parts.tsx'
+import { Button, Empty, LabeledInput, Table } from './parts.tsx'
 import { useIdentity } from './session.ts'
 import type { Work } from './work.tsx'
 
@@ -23,6 +26,7 @@ const MEANINGS = {
   append: 'add entries to streams',
 } as const
 export const KEYS_REFRESH_MS = 10_000
+const PAGE_KEYS = 50
 const PREFIXES_LABEL = 'Only keys that start with'
 const TOPICS_LABEL = 'Only these topics'
 const VALUE_SIZE = { name: 'size', label: 'Largest value, event or file', kind: 'size' } as const
@@ -30,25 +34,40 @@ const SPACE_NAMES = { value: 'values', cache: 'the cache', blob: 'files' } as co
 
 export function ApiKeysPage() {
   const { insi } = useIdentity()
-  const loaded = useLoaded((signal) => insi.keys.list({ signal }), [], { refreshMs: KEYS_REFRESH_MS })
-  const { reload, value: keys = [] } = loaded
+  const { find = '' } = useView()
+  // Where each page after the first one starts. The current page is the last one.
+  const [paging, setPaging] = useState({ find, starts: [] as readonly string[] })
+  const starts = paging.find === find ? paging.starts : []
+  const after = starts.at(-1)
+  const loaded = useLoaded(
+    (signal) => insi.keys.page({ search: find, after, limit: PAGE_KEYS, signal }),
+    [find, after],
+    { refreshMs: KEYS_REFRESH_MS },
+  )
+  const { reload, value: { keys, next } = { keys: [], next: null } } = loaded
+  const isPaged = after !== undefined || next !== null
   const byName = Map.groupBy(keys, ({ kind, name }) => `${kind} ${name}`)
-  const needsId = ({ kind, name }: KeyInfo): boolean => kind === 'alias' || byName.get(`${kind} ${name}`)?.length !== 1
+  const needsId = ({ kind, name }: KeyInfo): boolean =>
+    isPaged || kind === 'alias' || byName.get(`${kind} ${name}`)?.length !== 1
   const remove = async ({ id }: KeyInfo): Promise<void> => {
     await insi.keys.delete(id)
     reload()
   }
   return (
     <>
+      <p class="dim">
+        Give each app its own API key with only the permissions it needs. Its use appears here within a minute. Never
+        put an API key in a web page. Give the page a token instead.
+      </p>
       <div class="bar">
-        <p class="dim">
-          Give each app its own API key with only the permissions it needs. Its use appears here within a minute. Never
-          put an API key in a web page. Give the page a token instead.
-        </p>
+        <Search label="Find by name or ID" value={find} onInput={(text) => replace({ page: 'keys', find: text })} />
         <NewApiKey onChange={reload} />
       </div>
       <Shown of={loaded} what="API keys" />
-      {loaded.value !== undefined && (
+      {loaded.value?.keys.length === 0 && (
+        <Empty title={after === undefined ? `No API key matches “${find}”.` : 'There are no more API keys.'} />
+      )}
+      {keys.length > 0 && (
         <Table label="API keys" columns={['Name', 'Permissions', 'Last used', 'Expires']} hasActions hasCards>
           {keys.map((key) => (
             <tr key={key.id}>
@@ -94,6 +113,14 @@ export function ApiKeysPage() {
           ))}
         </Table>
       )}
+      <div class="bar">
+        {after !== undefined && (
+          <Button label="Previous" class="secondary" onClick={() => setPaging({ find, starts: starts.slice(0, -1) })} />
+        )}
+        {next !== null && (
+          <Button label="Next" class="secondary" onClick={() => setPaging({ find, starts: [...starts, next] })} />
+        )}
+      </div>
     </>
   )
 }
@@ -159,7 +186,9 @@ function NewApiKey({ onChange }: { readonly onChange: () => void }) {
     const { id, key } = await insi.keys.create(field('name'), { permissions, spaces, ...options })
     onChange()
     return (
-      <WhileValid exists={async (signal) => (await insi.keys.list({ signal })).some((one) => one.id === id)}>
+      <WhileValid
+        exists={async (signal) => (await insi.keys.list({ search: id, signal })).some((one) => one.id === id)}
+      >
         Copy the new API key now, because it is only shown once. It is for {nameText(field('name'))}:{' '}
         <KeyText apiKey={key} />
       </WhileValid>

@@ -198,7 +198,7 @@ export function Table({ children, columns, hasActions = false, hasCards = false,
 
 interface UsageMeterProps {
   readonly title: string
-  readonly resource: keyof EntityInsight['usage']['usage']
+  readonly resource: Exclude<keyof EntityInsight['usage']['usage'], 'apiKeys'>
   readonly of: EntityInsight['usage']
   readonly format: (value: number) => string
 }

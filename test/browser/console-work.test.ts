@@ -529,6 +529,21 @@ test('API keys without a unique name show their IDs', async () => {
   for (const one of all) expect(await text(page)).toContain(`Key ID ${one.slice(0, 29)}`)
 })
 
+test('many API keys are shown in pages, and can be searched', async () => {
+  const fleet = await root.entities.create('fleet')
+  const { keys } = root.withKey(fleet.key)
+  for (let count = 0; count < 60; count++) await keys.create(`meter-${count}`, { keyPrefixes: [`m${count}:`] })
+  const page = await opened('#page=keys', fleet.key)
+  await shows(page, 'meter-48')
+  expect(await text(page)).not.toContain('meter-59')
+  await press(page, 'Next')
+  await shows(page, 'meter-59')
+  await page.run("document.querySelector('[type=search]').focus()")
+  await page.type('meter-17')
+  await shows(page, 'm17:')
+  expect(await page.run("return document.querySelectorAll('tbody tr').length")).toBe(1)
+})
+
 test('the legend of a chart tells lines of the same color apart', async () => {
   const page = await opened('#page=cluster', cluster.rootKey)
   await shows(page, 'Writes, median')

@@ -17,6 +17,7 @@ const DETAIL_NAMES: Names = {
   bytes_on_disk: 'disk',
   bytes_in_memory: 'cache',
   events_emitted: 'events in 24 hours',
+  api_keys: 'API keys',
   rate_per_second_data_limit: 'requests per second',
   rate_per_second_event_limit: 'events per second',
   ttl_ms: 'expires after',

@@ -2,15 +2,17 @@
 import { useState } from 'preact/hooks'
 import { declaredLimitsText } from '../../client/monitoring.ts'
 import type { EntityInsight } from '../../contract/insight-routes.ts'
+import { KEYS_PER_TENANT_MAX } from '../../contract/key-quota.ts'
 import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import type { Limits } from '../../contract/tenant-routes.ts'
+import { saveFile } from '../download.ts'
 import { AmountField, amountOf, changesOf } from '../fields.tsx'
 import type { Amount, Fields } from '../fields.tsx'
-import { duration, nameText } from '../format.ts'
+import { duration, nameText, number } from '../format.ts'
 import { FormButton } from '../forms.tsx'
 import { Shown, useLoaded } from '../loaded.tsx'
 import { KeyText, WhileValid } from '../new-key.tsx'
-import { LabeledInput } from '../parts.tsx'
+import { Button, LabeledInput } from '../parts.tsx'
 import { useIdentity } from '../session.ts'
 import type { Work } from '../work.tsx'
 import { currentTenant, tenantKeyExists, tenantText } from './tenant-lookup.ts'
@@ -22,9 +24,12 @@ const QUOTAS: readonly Amount<keyof Limits>[] = [
   { name: 'memoryBytes', label: 'Cache', kind: 'size' },
   { name: 'eventsPerDay', label: 'Events in 24 hours', kind: 'count' },
   { name: 'subscribers', label: 'Subscribers', kind: 'count' },
+  { name: 'apiKeys', label: 'API keys', kind: 'count' },
   { name: 'dataRequestsPerSecond', label: 'Requests per second for values and cache', kind: 'count' },
   { name: 'eventRequestsPerSecond', label: 'Requests per second for events', kind: 'count' },
 ]
+/** More new API keys than this come in a file. */
+const SHOWN_KEYS_MAX = 20
 const OVERLAP: Amount = { name: 'overlap', label: 'Old keys work for', kind: 'duration' }
 
 export interface TenantProps {
@@ -86,7 +91,14 @@ function QuotaFields({ scopeUuid }: { readonly scopeUuid: string }) {
   return (
     <Shown of={loaded} what="quotas">
       {({ limits }) =>
-        QUOTAS.map((one) => <AmountField key={one.name} of={one} value={limits[one.name]} placeholder="unlimited" />)
+        QUOTAS.map((one) => (
+          <AmountField
+            key={one.name}
+            of={one}
+            value={limits[one.name]}
+            placeholder={one.name === 'apiKeys' ? number(KEYS_PER_TENANT_MAX) : 'unlimited'}
+          />
+        ))
       }
     </Shown>
   )
@@ -108,11 +120,18 @@ export function KeyReplacement({ onChange, tenant }: TenantProps) {
         <p>
           <TenantKey insi={insi} name={name} apiKey={key} />
         </p>
-        {otherKeys.map((one) => (
-          <p key={one.key}>
-            {nameText(one.name) || 'An alias'}: <KeyText apiKey={one.key} />
-          </p>
-        ))}
+        {otherKeys.length > SHOWN_KEYS_MAX ? (
+          <Button
+            label={`Download the other ${number(otherKeys.length)} API keys`}
+            onClick={() => saveFile('api-keys.json', JSON.stringify(otherKeys, null, 2))}
+          />
+        ) : (
+          otherKeys.map((one) => (
+            <p key={one.key}>
+              {nameText(one.name) || 'An alias'}: <KeyText apiKey={one.key} />
+            </p>
+          ))
+        )}
         {hasChosenKey && (
           <p class="problem">
             Its chosen API key still works. Change it where the tenant is declared. After a leak, then replace the keys
