@@ -14,6 +14,7 @@ import {
   clientExample,
   javascriptExample,
   pageExamples,
+  provisioningExample,
   workerExample,
 } from '../../support/examples/javascript-example.ts'
 import { DATA_CALLS } from '../../unit/client/data-calls.ts'
@@ -235,6 +236,14 @@ test('the client example prints its list, and again after a change', async () =>
   await eventually('the example watches', () => (node.services.watches.count > 0 ? true : undefined))
   await node.call('public', '/db/api/v1/set', { token: key, body: { key: 'note:2', value: 'Buy bread' } })
   expect(await printed).toEqual({ stdout: "[ 'Buy milk' ]\n[ 'Buy milk', 'Buy bread' ]\n", stderr: '' })
+})
+
+test('the provisioning example only prints the API keys of new devices', async () => {
+  expect((await linesOf(provisioningExample(url(), 2), 2)).stdout).toMatch(/^(meter-[01] insi_\S+\n){2}$/)
+  expect(await linesOf(provisioningExample(url(), 3))).toEqual({
+    stdout: expect.stringMatching(/^meter-2 insi_\S+\n$/),
+    stderr: '',
+  })
 })
 
 test('the worker example takes existing and new jobs', async () => {

@@ -25,6 +25,10 @@ export const clientExample = (url: string): string => withClient(exampleOf('docs
 export const workerExample = (url: string): string =>
   withClient(exampleOf('docs/QUEUES.md', '\n## A simple queue over HTTP\n'), url)
 
+/** The script from docs/TOKENS.md, for `count` devices. */
+export const provisioningExample = (url: string, count: number): string =>
+  withClient(exampleOf('docs/TOKENS.md', '\n## Give each device an API key\n'), url).replace('10_000', String(count))
+
 /** The example from docs/EVENTS.md, with this URL and token or API key. */
 export function javascriptExample(url: string, key: string): string {
   const own = exampleOf('docs/EVENTS.md').replace('http://localhost:8080', url).replace("'TOKEN'", `'${key}'`)
