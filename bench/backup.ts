@@ -86,7 +86,7 @@ async function fill(target: Target, count = VALUE_COUNT, sizeBytes = VALUE_BYTES
   agent.destroy()
 }
 
-function run(program: string, words: readonly string[]): Promise<string> {
+export function run(program: string, words: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     execFile(process.execPath, [path.join(ROOT, 'src/bin', program), ...words], (error, stdout, stderr) => {
       if (error === null) resolve(stdout)

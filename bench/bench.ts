@@ -1,4 +1,5 @@
 // `npm run bench`: reads the options, and starts the benchmark that they name.
+import { measureApiKeys } from './api-keys.ts'
 import { measureBacklog } from './backlog.ts'
 import { measureBackup, measureRestore } from './backup.ts'
 import { measureBlobs } from './blobs.ts'
@@ -59,6 +60,7 @@ To measure something else instead:
                    harmless cases, in which the leader must stay and no node may be blamed. Needs Linux and cc. Takes
                    --only 'TEXT|TEXT', and --quick for about 30 s a row instead of 50
   --nodes N,N      with --slow-node, the sizes of the clusters (default 3,5)
+  --api-keys       processor time, memory and pauses with 100, 10,000 and 100,000 API keys in a tenant. Needs Linux
   --backup         backup and restore of 300,000 values under load
   --restore        restore of an encrypted archive with 1 GiB and a million later writes
   --old-archive    requests and stalls with a day and with a month of archived log
@@ -91,6 +93,7 @@ const options = parseCommandLine(
     only: { type: 'string', default: '' },
     compare: { type: 'string' },
     quick: { type: 'boolean', default: false },
+    'api-keys': { type: 'boolean', default: false },
     backlog: { type: 'string' },
     'old-archive': { type: 'boolean', default: false },
     backup: { type: 'boolean', default: false },
@@ -158,6 +161,7 @@ async function main(): Promise<void> {
   if (options.compare !== undefined)
     return compareWith(options.compare, { isQuick: options.quick, connections: connectionCount, only: options.only })
   if (options.backlog !== undefined) return measureBacklog(wholeNumber('backlog', options.backlog, 1_000, HELP))
+  if (options['api-keys']) return measureApiKeys()
   if (options.backup) return measureBackup()
   if (options.restore) return measureRestore()
   if (options['old-archive']) return measureOldArchive()
