@@ -228,7 +228,9 @@ test('insic creates and lists such keys', async () => {
     '[{"permissions":["read"]},{"permissions":["write"],"key_prefixes":["a"]}]',
   )
   await insic('key', 'add', 'bob', '--max-upload', '5MB', '--upload-types', 'image/*')
+  await insic('key', 'add', 'm1', '--allow', 'append', '--prefixes', 'm1:', '--max-value', '1KiB')
   const { stdout } = await insic('key', 'list')
+  expect(stdout).toContain('m1: append, keys m1:, values up to 1024 bytes')
   expect(stdout).toContain('ann: read; write, keys a')
   expect(stdout).toContain('bob: read write, uploads image/*, uploads up to 5000000 bytes')
 })
