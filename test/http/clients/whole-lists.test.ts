@@ -79,7 +79,11 @@ test('insic lists all tenants, and the whole audit log', async () => {
 test('API keys are listed in pages and searched, and a name is only taken if it is free', async () => {
   const names = namesOf('meter', 5)
   for (const name of names) expect((await insic(`key add ${name} --if-absent`)).code).toBe(0)
-  expect(await insic('key add meter00000 --if-absent --key-only')).toMatchObject({ code: 1, stdout: '' })
+  expect(await insic('key add meter00000 --if-absent --key-only')).toMatchObject({
+    code: 1,
+    stdout: '',
+    stderr: expect.stringContaining('KEY_NAME_TAKEN'),
+  })
   const first = await insi.keys.page({ search: 'METER', limit: 2 })
   expect(first.keys.map(({ name }) => name)).toEqual(names.slice(0, 2))
   expect((await insic('key list --search meter --limit 2')).stderr).toContain(first.next)
