@@ -12,7 +12,7 @@ const SIZE_BYTES = 24 * 1024 * 1024
 
 let clock: VirtualClock
 let node: HttpNode
-afterEach(() => node.stop())
+afterEach(() => ticking(node.stop()))
 
 async function start(config = ''): Promise<void> {
   clock = new VirtualClock()
@@ -81,7 +81,7 @@ test('if connections run out, the tenant with the most stalled downloads loses s
   const many: (typeof few)[] = []
   for (let count = 0; count < 8; count += 1) many.push(await stalled(fleet))
   await eventually('idle connections have made room', () => {
-    clock.advance(ANSWER_TIMEOUT_MS)
+    clock.advance(250)
     return node.listeners.public.connectionCount === 9 || undefined
   })
   clock.advance(2 * ANSWER_TIMEOUT_MS)
