@@ -251,10 +251,6 @@ export class Workload {
         ...(timeMs % 2 === 0 && { check: 'quota' }),
       }
     }
-    if (draw < 6 && timeMs % 3 === 0) {
-      const keyUuids = [keyUuid, ...tenant.otherKeyUuids.filter(() => this.#random.chance(0.5))]
-      return { type: 'keys.delete', timeMs, tenantId, keyUuids }
-    }
     if (draw < 6) {
       return { type: 'key.delete', timeMs, tenantId, keyUuid: this.#pick([...tenant.lastingKeyUuids]) ?? keyUuid }
     }

@@ -100,12 +100,6 @@ export function applyKeyDelete(tx: EntryContext, { tenantId, keyUuid }: CommandO
   return accepted(tx.index)
 }
 
-export function applyKeysDelete(tx: EntryContext, { keyUuids, ...command }: CommandOf<'keys.delete'>): CommandResult {
-  if (tx.tables.tenants.activeTenant(command.tenantId) === undefined) return rejected('ENTITY_NOT_FOUND')
-  const removed = keyUuids.filter((keyUuid) => applyKeyDelete(tx, { ...command, type: 'key.delete', keyUuid }).ok)
-  return accepted(tx.index, { removedCount: removed.length })
-}
-
 /** Ignores keys that no longer exist. */
 export function applyKeysUsed(tx: EntryContext, { keyUuids }: CommandOf<'keys.used'>): CommandResult {
   const { tenants } = tx.tables

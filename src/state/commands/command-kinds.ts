@@ -214,8 +214,6 @@ export const COMMAND_KINDS = {
     overlapMs: uint48,
     ...keyCheck,
   }),
-  /** Like key.delete for each key, but skips those that it cannot delete. The result has `removedCount`. */
-  'keys.delete': steady(75, { ...tenant, keyUuids: countedList(listLength, shortText) }),
   /** Records that keys were used in the current period of KEY_USE_RESOLUTION_MS. */
   'keys.used': steady(29, { keyUuids: countedList(listLength, shortText) }),
   /**

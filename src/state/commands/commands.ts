@@ -369,7 +369,7 @@ export type CommandResult =
       readonly isFloored?: boolean
       /** entity.create, entity.declare, restore.begin: the ID of the tenant. */
       readonly entityId?: TenantId
-      /** entity.purge, keys.delete, kv.delete-range, expiry.sweep: number of removed records. subscription.shake: number of revoked slots. */
+      /** entity.purge, kv.delete-range, expiry.sweep: number of removed records. subscription.shake: number of revoked slots. */
       readonly removedCount?: number
       /** entity.purge: the tenant is gone. kv.delete-range: no more keys have the prefix. expiry.sweep: no more records have expired. */
       readonly done?: boolean

@@ -311,10 +311,6 @@ export class StateModel {
         return this.keys.rotate(tenant, step, command)
       case 'key.delete':
         return this.keys.remove(tenant, step, command.keyUuid)
-      case 'keys.delete': {
-        const removed = command.keyUuids.filter((keyUuid) => this.keys.remove(tenant, step, keyUuid).ok)
-        return { ok: true, revision: step.index, removedCount: removed.length }
-      }
       case 'subscription.acquire': {
         const limit = tenant.profile.limits.subscribers
         const current = tenant.slotCount

@@ -99,7 +99,6 @@ const EXAMPLES: { readonly [Type in DescribedCommand['type']]: readonly [command
     '000000010e0800000000000000020000000000000003',
   ],
   'event.sweep': [{ tenantId, retainMs: 2, countMax: 3 }, '0000000100000000000200000003'],
-  'keys.delete': [{ tenantId, keyUuids: ['a'] }, '0000000100000001000161'],
   'expiry.sweep': [{ tenantId, countMax: 2 }, '0000000100000002'],
   'key.create': [
     { tenantId, keyUuid, tokenDigest, name, ttlMs: 2, grant },
@@ -174,7 +173,7 @@ test.each(Object.entries(EXAMPLES))('the command %s', (type, [example, body]) =>
 
 test('names that are stored as their position', () => {
   expect([PERMISSIONS, SPACES]).toEqual([
-    ['read', 'write', 'publish', 'subscribe', 'manage'],
+    ['read', 'write', 'publish', 'subscribe', 'manage', 'append'],
     ['value', 'cache', 'blob'],
   ])
   const strings = {

@@ -100,7 +100,7 @@ test.each(['one batch', 'separate batches'])('a name is free unless a valid key 
     create('a', ifFree),
     create('b', ifFree),
     create('b', { ...ifFree, timeMs: 1010 }),
-    { type: 'keys.delete', ...common, keyUuids: ['b'] },
+    { type: 'key.delete', ...common, keyUuid: 'b' },
     create('c', ifFree),
     create('d', { name: 'meter' }),
   ]
@@ -115,8 +115,7 @@ test('a list continues after a key that has been deleted', async () => {
   await state.applyAll(...['z', 'y', 'x'].map((uuid, at) => create(uuid, { timeMs: 2000 + at })))
   await state.applyAll(create('alias', { grant: null }), create('foreign', { tenantId: 2 }))
   const cursor = state.reader.key('y')
-  const deletion = { type: 'keys.delete', ...common, keyUuids: ['y', 'y', 'own', 'foreign', 'unknown'] } as const
-  expect(await state.apply(deletion)).toMatchObject({ ok: true, removedCount: 1 })
+  expect(await state.apply({ type: 'key.delete', ...common, keyUuid: 'y' })).toMatchObject({ ok: true })
   expect(uuidsOf(state.reader.keysOf(TENANT, cursor))).toEqual(['alias', 'x'])
   expect(uuidsOf(state.reader.keysOfKind(TENANT, 'alias'))).toEqual(['alias'])
 })

@@ -33,7 +33,6 @@ export function keyCommands({ timeMs, tenantId, keyUuid }: Parts): fc.Arbitrary<
     fc.record({ type: type('key.create'), ...target, tokenDigest, name, grant, ttlMs: durationMs, check }),
     fc.record({ type: type('key.rotate'), ...target, newKeyUuid: keyUuid, tokenDigest, overlapMs: durationMs, check }),
     fc.record({ type: type('key.delete'), ...target }),
-    fc.record({ type: type('keys.delete'), timeMs, tenantId, keyUuids: fc.array(keyUuid) }),
     fc.record({ type: type('keys.used'), timeMs, keyUuids: fc.array(keyUuid) }),
     fc.record({ type: type('session.end'), timeMs, tenantId, sessionId }),
   )

@@ -218,7 +218,6 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
     memberId: text,
     counts: fc.array(fc.tuple(tenantId, tenantId), { maxLength: 5 }),
   }),
-  fc.record({ type: type('keys.delete'), timeMs: uint48, tenantId, keyUuids: fc.array(fc.uuid(), { maxLength: 3 }) }),
   fc.record({
     type: type('event.sweep'),
     timeMs: uint48,
@@ -575,7 +574,6 @@ describe('the command codec', () => {
       ['settings.tokens', 12, 68],
       ['kv.decrement', 13, 69],
       ['event.sweep', 13, 70],
-      ['keys.delete', 13, 75],
     ])
   })
 

@@ -305,8 +305,9 @@ describe('a damaged internal record', () => {
 
   test('of a key is reported once tenants no longer list their keys, and no deleted key comes back', async () => {
     const driver = await StateDriver.open(stores)
-    const deletion = { type: 'keys.delete', timeMs: 0, tenantId: TENANT, keyUuids: ['alias'] } as const
-    await driver.applyAll(createAlias(TENANT, 'lost'), createAlias(TENANT, 'kept'), deletion)
+    const quota = { type: 'limits.set', timeMs: 0, tenantId: TENANT, limits: { apiKeys: 5 } } as const
+    const deletion = { type: 'key.delete', timeMs: 0, tenantId: TENANT, keyUuid: 'alias' } as const
+    await driver.applyAll(createAlias(TENANT, 'lost'), createAlias(TENANT, 'kept'), quota, deletion)
     damaged = stores.current()
     await damage(authKey('lost'))
     const { state, report } = await salvaged()
