@@ -72,7 +72,7 @@ test('the client appends each reading once, although its node is the leader and 
   const ids: unknown[] = []
   const devices = Array.from({ length: CLIENTS }, async (_, device) => {
     for (let count = 0; count < BUMPS_PER_CLIENT; count++)
-      ids.push(await insi.redis(['XADD', 'readings', '*', device, count], { idempotent: true, waitForReady: true }))
+      ids.push(await insi.redis(['XADD', 'readings', '*', device, count], { idempotent: true }))
   })
   await eventually('the devices are busy', () => (ids.length >= CLIENTS * 10 ? true : undefined))
   await cluster.kill(leader)

@@ -452,7 +452,8 @@ describe('the command codec', () => {
   })
 
   test('only a receipt with a fingerprint needs version 13', () => {
-    const receipt = { ...del('k'), type: 'kv.receipt', sequence: 0, value: Buffer.from('v') } as const
+    const target = del('k') as Extract<OperationCommand, { type: 'kv.delete' }>
+    const receipt = { ...target, type: 'kv.receipt', sequence: 0, value: Buffer.from('v') } as const
     const both = [receipt, { ...receipt, fingerprint: Buffer.alloc(16, 1) }].map((one) => batch([one]))
     expect(both.map((one) => encodeCommand(one)[0])).toEqual([12, 13])
     expect(both.map((one) => decodeCommand(encodeCommand(one)))).toEqual(both)
