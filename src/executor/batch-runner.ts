@@ -145,9 +145,17 @@ export class BatchRunner {
         const one = must(open[at], 'it has run')
         return outcomes.length === 0 ? [] : { one, request: one.request, outcomes, changed: effects.changed[at] ?? [] }
       })
-      const receiptsOf = (isOnlyCache: boolean) => (claim === null ? [] : this.#receipts.ofBatch(ran, isOnlyCache))
+      const stored = ran.map(({ one, outcomes, request }) => ({
+        request,
+        outcomes: outcomes.map((outcome, at) => storedOf(one, at, outcome)),
+      }))
+      const receiptsOf = (isOnlyCache: boolean) => (claim === null ? [] : this.#receipts.ofBatch(stored, isOnlyCache))
+      const results = idempotent?.resultsOf(
+        effects.outcomes.flat(),
+        stored.flatMap(({ outcomes }) => outcomes),
+      )
       const ranMs = this.#deps.clock.monotonicMs()
-      if (await attempt.commit(effects, open, receiptsOf, idempotent?.resultsOf(effects.outcomes.flat()))) {
+      if (await attempt.commit(effects, open, receiptsOf, results)) {
         run.commitMs = this.#deps.clock.monotonicMs() - ranMs
         keyReads.addOfJobs(tenantId, effects.tally)
         for (const { changed, one, outcomes } of ran)
@@ -215,7 +223,12 @@ export class BatchRunner {
     this.#deps.services.keyReads.addOfJobs(one.request.tenantId, effects.tally)
     const isCommitted = await (lock === null
       ? attempt.commit(effects, [one], () => [])
-      : attempt.commitInParts(effects, one, batchLimits, this.#receipts.ofLargeJob(one.request, outcome)))
+      : attempt.commitInParts(
+          effects,
+          one,
+          batchLimits,
+          this.#receipts.ofLargeJob(one.request, storedOf(one, 0, outcome)),
+        ))
     return isCommitted ? outcome : { type: 'conflict' }
   }
 
@@ -224,6 +237,10 @@ export class BatchRunner {
     return batchLimitsOf({ size, isLocal, canLock: !isReader }, services.commandBytesMax, thresholds)
   }
 }
+
+/** Empty if it is too large to be stored for retries. */
+const storedOf = ({ storedBytesMaxes }: Pending, jobAt: number, outcome: Buffer): Buffer =>
+  outcome.length <= (storedBytesMaxes?.[jobAt] ?? Infinity) ? outcome : Buffer.alloc(0)
 
 const withChanged = (outcome: Buffer, revision: number, changed: NonNullable<Outcome['changed']> = []): Buffer =>
   changed.length === 0 ? outcome : outcomeFormat.encode({ ...outcomeFormat.decode(outcome), revision, changed })

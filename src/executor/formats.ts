@@ -182,7 +182,7 @@ export const workFormat = payloadOf(
     auditOrigin: added(string, ''),
     /** If the first job has to wait for its turn or is not brief, the answer can have no outcomes. The sender then gives it another job stream. */
     canStepAside: added(boolean, false),
-    /** The jobs come from signed tokens. If they can step aside, they only run as brief ones. See signed-token-throttle.ts. */
+    /** The jobs come from signed tokens, or have a script of a caller that only appends. If they can step aside, they only run as brief ones. See signed-token-throttle.ts. */
     isOfSignedToken: added(boolean, false),
     /** When the token expires. 0 if the jobs can come from several. */
     tokenEndsAtMs: added(uint, 0),
@@ -196,6 +196,8 @@ export const workFormat = payloadOf(
     textHashes: added(nullable(list(string)), null),
     /** For each job. Null if none has an idempotency key. */
     idempotencies: added(nullable(list(nullable(struct({ key: buffer, fingerprint: buffer })))), null),
+    /** For each job, the largest outcome that is stored for retries. Null if its caller has no such limit. */
+    storedBytesMaxes: added(nullable(list(nullable(uint))), null),
   }),
 )
 export type Work = ReturnType<typeof workFormat.decode>

@@ -47,15 +47,18 @@ export class IdempotentJobs {
     }
   }
 
-  /** For the commit. `outcomes` are those of the first jobs. A job that was refused leaves no result, so it can be repeated. */
-  resultsOf(outcomes: readonly Buffer[]): StoreOperation[] {
+  /**
+   * For the commit. `outcomes` are those of the first jobs, and `stored` is empty for each that its caller may not store. A job that was refused
+   * leaves no result, so it can be repeated.
+   */
+  resultsOf(outcomes: readonly Buffer[], stored: readonly Buffer[]): StoreOperation[] {
     return outcomes.flatMap((outcome, at) => {
       const idempotency = this.#idempotencies[at]
       if (!idempotency || this.recalled[at]?.outcome !== null) return []
       const { failure, replies } = outcomeFormat.decode(outcome)
       if (failure !== null) return []
       // A retry is neither charged nor audited for what the job has done.
-      const isTooLarge = outcome.length > IDEMPOTENCY_COPIED_BYTES_MAX
+      const isTooLarge = outcome.length > IDEMPOTENCY_COPIED_BYTES_MAX || stored[at]?.length === 0
       const value = isTooLarge ? NO_BYTES : outcomeFormat.encode({ ...EMPTY_OUTCOME, replies })
       return { op: 'receipt', space: 'value', sequence: 0, value, ...idempotency } as const
     })

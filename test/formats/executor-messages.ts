@@ -45,6 +45,7 @@ const WORK = {
   wantsCalls: false,
   textHashes: null,
   idempotencies: null,
+  storedBytesMaxes: null,
 } as const
 const OUTCOMES = [
   { failure: null, replies: buffers(':1\r\n', '+OK\r\n'), operationCount: 2 },

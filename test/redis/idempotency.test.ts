@@ -2,9 +2,11 @@
 import { mock } from 'node:test'
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
+import type { KeyOptions } from '../../src/client/keys.ts'
 import { newIdempotencyKey } from '../../src/client/transport/idempotency-key.ts'
 import { PREVIOUS_RELEASE } from '../../src/config/previous-release.ts'
 import { IDEMPOTENCY_WINDOW_MS } from '../../src/contract/limits.ts'
+import { Receipts } from '../../src/executor/receipts.ts'
 import { JobSender } from '../../src/executor/sending/job-sender.ts'
 import { COMMAND_VERSION } from '../../src/state/commands/command-codec.ts'
 import { eventually } from '../support/eventually.ts'
@@ -170,6 +172,23 @@ test('a reply that is too large to be remembered is not produced again', async (
   expect(await post('/', script)).toEqual([200, { result: 'a'.repeat(70_000) }])
   expect(await post('/', script)).toEqual(refusal(410, 'IDEMPOTENCY_KEY_EXPIRED'))
   expect(await insi.redis(['GET', 'n'])).toBe('1')
+})
+
+test.each<[string, KeyOptions]>([
+  ['only subscribes', { permissions: ['subscribe'] }],
+  ['only appends', { permissions: ['append'] }],
+  ['has a size limit', { permissions: ['write'], maxValueBytes: 100 }],
+])('an API key that %s cannot fill the room for results', async (_name, rights) => {
+  const as = (await insi.keys.create('device', rights)).key
+  const script = (sizeBytes: number) => ['EVAL', `return string.rep("a", ${sizeBytes})`, 0]
+  const receipts = mock.method(Receipts.prototype, 'ofBatch')
+  expect(await post('/', script(2_000), { as })).toEqual([200, { result: 'a'.repeat(2_000) }])
+  expect(receipts.mock.calls[0]?.arguments[0]).toMatchObject([{ outcomes: [Buffer.alloc(0)] }])
+  expect(await post('/', script(2_000), { as })).toEqual(refusal(410, 'IDEMPOTENCY_KEY_EXPIRED'))
+  const id = newKey()
+  const many = Array.from({ length: 10 }, () => script(900))
+  const first = await post('/multi-exec', many, { as, id })
+  expect([first[0], await post('/multi-exec', many, { as, id })]).toEqual([200, first])
 })
 
 describe('a refusal changes nothing', () => {

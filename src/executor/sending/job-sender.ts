@@ -8,7 +8,9 @@ import { JOBS_PER_STREAM_MAX, LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/l
 import { LeaderRequests, errorOf } from '../../peers/leader-requests.ts'
 import type { Attempt } from '../../peers/leader-requests.ts'
 import { databasesOf } from '../../redis/nodes/stored-keys.ts'
-import { mayWriteKeys } from '../../services/access/grants.ts'
+import { Shortage } from '../../redis/protocol/errors.ts'
+import { mayOnlyAppend, mayWriteKeys } from '../../services/access/grants.ts'
+import { storedReplyBytesMaxOf } from '../../services/access/value-sizes.ts'
 import { usesSignedToken } from '../../services/requests/caller.ts'
 import { KeyedSemaphore } from '../../services/requests/keyed-semaphore.ts'
 import { whenGathered } from '../../services/values/gathering.ts'
@@ -39,6 +41,11 @@ const JOB_STREAM_ID_MS = 1_000
 const JOB_STREAMS_MAX = 10_000
 /** There will soon be another leader. */
 const LEADER_ENDS: ReadonlySet<string | undefined> = new Set(['NODE_STOPPING', 'NODE_QUARANTINED'])
+const notBrief = (): Shortage =>
+  new Shortage(
+    'ERR the script takes too long, or is too large. Without the permission "write", "append" can only run brief scripts. Nothing was changed',
+    { limit: 'briefScript' },
+  )
 
 interface Waiting extends Submitted {
   readonly done: PromiseWithResolvers<Outcome>
@@ -134,6 +141,10 @@ export class JobSender {
         whenGathered(this.#deps.clock, this.#deps.replicator.channel, queue, resolve),
       )
       if (await this.#sendNext(jobStream, queue)) continue
+      if (queue[0] !== undefined && mustBeBrief(queue[0])) {
+        queue.shift()?.done.reject(notBrief())
+        continue
+      }
       // The first job has to wait, and only the rest of its connection has to wait with it.
       const all = queue.splice(0)
       const isOwn = (one: Waiting): boolean => one.connectionId === all[0]?.connectionId
@@ -149,8 +160,8 @@ export class JobSender {
     const jobStream = { name: `side ${this.#sideJobStreamCount}`, space, isShared: false }
     for (let [first] = queue; first !== undefined; [first] = queue) {
       await this.#inSlowTurn(first, 'leader', () => this.#sendNext(jobStream, queue))
-      // The next jobs of a token may be brief again.
-      if (usesSignedToken(first.caller)) return this.#join(queue)
+      // The next jobs may be brief again.
+      if (isBriefAtFirst(first)) return this.#join(queue)
     }
   }
 
@@ -177,7 +188,7 @@ export class JobSender {
   /** Takes the first jobs from the queue, and answers them. Resolves with false if the first one has to step aside. Never rejects. */
   async #sendNext(jobStream: JobStream, queue: Waiting[]): Promise<boolean> {
     // If a slow job of a token shared its request, it would get its time again to find out which job is to blame.
-    const isSlow = !jobStream.isShared && queue[0] !== undefined && usesSignedToken(queue[0].caller)
+    const isSlow = !jobStream.isShared && queue[0] !== undefined && isBriefAtFirst(queue[0])
     const taken = queue.splice(0, isSlow ? 1 : countWithRoom(queue)).filter((one) => this.#isWanted(one))
     if (taken.length === 0) return true
     const outcomes = await this.#outcomesOf(jobStream, taken, queue).catch((error: unknown) =>
@@ -317,10 +328,11 @@ export class JobSender {
       spaces: databasesOf(this.#deps, caller).map((one) => one.space),
       hints: [...hints.values()],
       jobCount: all.length,
-      isReader: !mayWriteKeys(caller),
+      // What only compiles or reads would otherwise hold up the writers.
+      isReader: !mayWriteKeys(caller, jobStream.name === null ? 'write' : 'append'),
       auditOrigin,
       canStepAside: jobStream.isShared,
-      isOfSignedToken: usesSignedToken(caller),
+      isOfSignedToken: usesSignedToken(caller) || all.some(mustBeBrief),
       tokenEndsAtMs:
         endsAtMs === null || jobStream.isShared
           ? 0
@@ -330,6 +342,7 @@ export class JobSender {
       wantsCalls: services.traffic.feeds.isWanted(tenantId),
       textHashes: null,
       idempotencies: all.some((one) => one.idempotency) ? all.map((one) => one.idempotency ?? null) : null,
+      storedBytesMaxes: all.some(({ caller: { grants } }) => grants.length > 0) ? all.map(storedBytesMaxOf) : null,
       ...content,
     })
     this.#sequence += 1
@@ -346,6 +359,17 @@ export class JobSender {
     this.#jobStreamIds.set(jobStream, { id, sinceMs: clock.monotonicMs() })
     return id
   }
+}
+
+/** The writers of a tenant wait for each other, so a slow script of one device would hold up all others. */
+const mustBeBrief = ({ caller, job }: Submitted): boolean =>
+  mayOnlyAppend(caller) && job.commands.some(({ text }) => text !== null)
+
+const isBriefAtFirst = ({ caller }: Submitted): boolean => usesSignedToken(caller) || mayOnlyAppend(caller)
+
+function storedBytesMaxOf({ caller, job }: Submitted): number | null {
+  const bytesMax = storedReplyBytesMaxOf(caller) * Math.max(1, job.commands.length)
+  return Number.isSafeInteger(bytesMax) ? bytesMax : null
 }
 
 /** Empty jobs take their places, so that the receipt of an earlier attempt still fits the request. */

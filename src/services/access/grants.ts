@@ -159,12 +159,14 @@ function outermost(prefixes: readonly Buffer[]): Buffer[] {
   return sorted.filter((one, at) => !sorted.slice(0, at).some((other) => one.subarray(0, other.length).equals(other)))
 }
 
-/** Whether the caller may change any value or cache entry. */
-export function mayWriteKeys({ grants }: Granted): boolean {
+/** Whether the caller may change any value or cache entry, with at least this permission. */
+export function mayWriteKeys({ grants }: Granted, permission: 'append' | 'write' = 'append'): boolean {
   return grants.every(({ rules }) =>
-    rules.some((rule) => hasPermission(rule, 'append') && rule.spaces.some((one) => one !== 'blob')),
+    rules.some((rule) => hasPermission(rule, permission) && rule.spaces.some((one) => one !== 'blob')),
   )
 }
+
+export const mayOnlyAppend = (caller: Granted): boolean => !mayWriteKeys(caller, 'write') && mayWriteKeys(caller)
 
 /** Whether the caller may read a key. Its `name` has one character for each byte. */
 export function mayRead({ grants }: Granted, { name, number, space }: Database & { readonly name: string }): boolean {

@@ -6,17 +6,31 @@ import { changedSizeBytes } from '../../state/apply/updated.ts'
 import { nameOf } from '../../state/database-keys.ts'
 import { mayQuote, subjectOf } from '../requests/caller.ts'
 import type { StoreOperation } from '../requests/operation-commands.ts'
-import { eventBytesMaxOf, valueBytesMaxOf } from './grants.ts'
+import { eventBytesMaxOf, mayWriteKeys, valueBytesMaxOf } from './grants.ts'
 import type { Granted } from './grants.ts'
 
 /** Under a lower limit, names can still be as long as a topic. */
 const NAME_BYTES = 1024
 /** Of the longest 64-bit integer. */
 const COUNTER_BYTES = 20
+/** What a reply can have besides one value. */
+const REPLY_BYTES = 1024
 
 export const hasSizeLimit = ({ grants }: Granted): boolean => grants.some(isLimited)
 const isLimited = ({ rules }: Granted['grants'][number]): boolean =>
   rules.some(({ maxValueBytes }) => maxValueBytes !== undefined)
+
+/**
+ * How much of a command's reply is stored for retries. A tenant's results share their room, so whoever cannot store large values cannot store
+ * large replies either.
+ */
+export function storedReplyBytesMaxOf(caller: Granted): number {
+  if (mayWriteKeys(caller, 'write') && !hasSizeLimit(caller)) return Infinity
+  const highestOf = ({ rules }: Granted['grants'][number]): number =>
+    Math.max(...rules.map(({ maxValueBytes = 0 }) => maxValueBytes))
+  const limits = caller.grants.filter(isLimited).map(highestOf)
+  return REPLY_BYTES + (limits.length === 0 ? 0 : Math.min(...limits))
+}
 
 /** What a caller may write to one key. Its methods throw VALUE_TOO_LARGE. */
 export class SizeLimit {

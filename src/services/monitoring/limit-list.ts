@@ -244,6 +244,13 @@ export const LIMITS = {
     remedy: { option: 'limits.commandTime' },
     effect: '`ERR the command or script takes too long`',
   },
+  briefScript: {
+    reason: 'time',
+    name: 'time limit for a script of an API key or token that only appends',
+    size: () => 'about 10 ms',
+    remedy: 'none',
+    effect: '`ERR the script takes too long, or is too large`',
+  },
   foundKeys: {
     reason: 'size',
     name: 'limit on the results of KEYS',

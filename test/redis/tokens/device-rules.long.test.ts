@@ -277,6 +277,20 @@ test.each([{ permissions: ['append'] }, { permissions: ['write'], max_value_byte
   },
 )
 
+test.each([
+  ['an API key', keyWith],
+  ['a token', (rights: { permissions: ['append']; keyPrefixes: string[] }) => insi.keys.createToken(rights)],
+])('%s with append only runs brief scripts, but transactions of any size', async (_name, create) => {
+  const client = await node.connect(await create({ permissions: ['append'], keyPrefixes: ['m'] }))
+  const add = ['XADD', 'm', '*', 'f', 'v']
+  const backlog = [['MULTI'], ...Array.from({ length: 2_000 }, () => add), ['EXEC']]
+  const slow = ['EVAL', 'redis.call(unpack(ARGV)) for i = 1, 1e7 do end', 0, ...add]
+  const replies = await client.sendAll([...backlog, slow, ['EVAL', CALL, 0, ...add], add])
+  expect(replies.filter((one) => one instanceof Error)).toEqual([replies.at(-3)])
+  expect(errorIn(replies)).toContain('only run brief scripts')
+  expect(await owner.send('XLEN', 'm')).toBe(2_002)
+})
+
 test('Redis libraries log in with append, and use transactions and scripts', async () => {
   const url = `redis://:${await keyWith({ permissions: ['append'], keyPrefixes: ['m'] })}@127.0.0.1:${node.port}/2`
   const [one, other] = [new Redis(url), await createClient({ url }).connect()]
