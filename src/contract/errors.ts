@@ -91,6 +91,11 @@ export const ERRORS = {
     `The Idempotency-Key is too old: results are remembered for ${IDEMPOTENCY_WINDOW_MS / 60_000} minutes, and those of the cache are lost with it. Nothing was changed now, but an earlier request with this key may have been applied`,
     "Check whether the write took effect before you send it with a new key. If the key was new and the cache was not lost, correct the client's clock.",
   ),
+  REPLY_NOT_REMEMBERED: entry(
+    410,
+    'An earlier request with this Idempotency-Key has run, but its reply was too large to remember',
+    'Do not send the command again with a new key. Read what it has changed.',
+  ),
   IDEMPOTENCY_KEY_REUSED: entry(
     422,
     'The Idempotency-Key was already used for a different request. Nothing was changed',

@@ -15,6 +15,7 @@ export const REDIS = {
   command: route('write', GROUP, {
     ...COMMANDS,
     name: 'redis.command',
+    errors: [...COMMANDS.errors, 'REPLY_NOT_REMEMBERED'],
     path: '/',
     meaning: 'Runs a Redis command. The body is an array, such as `["HSET","user:1","name","Alice"]`.',
   }),
@@ -28,6 +29,7 @@ export const REDIS = {
   transaction: route('write', GROUP, {
     ...COMMANDS,
     name: 'redis.transaction',
+    errors: [...COMMANDS.errors, 'REPLY_NOT_REMEMBERED'],
     path: '/multi-exec',
     meaning: 'Runs an array of Redis commands between MULTI and EXEC.',
   }),

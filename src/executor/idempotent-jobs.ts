@@ -75,6 +75,6 @@ function recall(deps: Deps, tenantId: number, { fingerprint, key }: Idempotency)
   }
   if (!fingerprint.equals(known.fingerprint)) return failedOutcome(insiError('IDEMPOTENCY_KEY_REUSED'))
   if (known.result.ok) return must(known.result.value, 'it has the outcome')
-  const message = 'An earlier request with this Idempotency-Key was applied, but its reply was too large to remember'
-  return failedOutcome(insiError(known.result.code, message))
+  // After IDEMPOTENCY_KEY_EXPIRED, a client that does not know of the earlier request takes a new key.
+  return failedOutcome(insiError('REPLY_NOT_REMEMBERED'))
 }

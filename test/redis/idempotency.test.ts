@@ -1,8 +1,10 @@
 // Redis commands over HTTP with an Idempotency-Key.
 import { mock } from 'node:test'
+import { systemClock } from '../../src/base/clock.ts'
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
 import type { KeyOptions } from '../../src/client/keys.ts'
+import { FetchTransport } from '../../src/client/transport/fetch-transport.ts'
 import { newIdempotencyKey } from '../../src/client/transport/idempotency-key.ts'
 import { PREVIOUS_RELEASE } from '../../src/config/previous-release.ts'
 import { IDEMPOTENCY_WINDOW_MS } from '../../src/contract/limits.ts'
@@ -170,7 +172,18 @@ test('a token that can only publish does so once', async () => {
 test('a reply that is too large to be remembered is not produced again', async () => {
   const script = ['EVAL', 'redis.call("INCR", "n") return string.rep("a", 70000)', 0]
   expect(await post('/', script)).toEqual([200, { result: 'a'.repeat(70_000) }])
-  expect(await post('/', script)).toEqual(refusal(410, 'IDEMPOTENCY_KEY_EXPIRED'))
+  expect(await post('/', script)).toEqual(refusal(410, 'REPLY_NOT_REMEMBERED'))
+  expect(await insi.redis(['GET', 'n'])).toBe('1')
+})
+
+test('the client does not take a new key when a proxy has repeated a command with a large reply', async () => {
+  const direct = new FetchTransport(systemClock)
+  const exchange: typeof direct.exchange = (request) => direct.exchange(request).then(() => direct.exchange(request))
+  const transport = { exchange, close: () => direct.close() }
+  const proxied = connect(`http://127.0.0.1:${node.port('public')}`, token, { transport })
+  const script = ['EVAL', 'redis.call("INCR", "n") return string.rep("a", 70000)', 0]
+  await expect(proxied.redis(script, { idempotent: true })).rejects.toMatchObject({ code: 'REPLY_NOT_REMEMBERED' })
+  proxied.close()
   expect(await insi.redis(['GET', 'n'])).toBe('1')
 })
 
@@ -184,7 +197,7 @@ test.each<[string, KeyOptions]>([
   const receipts = mock.method(Receipts.prototype, 'ofBatch')
   expect(await post('/', script(2_000), { as })).toEqual([200, { result: 'a'.repeat(2_000) }])
   expect(receipts.mock.calls[0]?.arguments[0]).toMatchObject([{ outcomes: [Buffer.alloc(0)] }])
-  expect(await post('/', script(2_000), { as })).toEqual(refusal(410, 'IDEMPOTENCY_KEY_EXPIRED'))
+  expect(await post('/', script(2_000), { as })).toEqual(refusal(410, 'REPLY_NOT_REMEMBERED'))
   const id = newKey()
   const many = Array.from({ length: 10 }, () => script(900))
   const first = await post('/multi-exec', many, { as, id })

@@ -265,6 +265,7 @@ insi-client:
       - VALUE_TOO_LARGE
       - WATCH_TOO_OLD
       - WRONG_TYPE
+      - REPLY_NOT_REMEMBERED
     argument 2: string
     argument 3: as ErrorFacts
     argument 4: unknown
@@ -408,6 +409,7 @@ insi-client:
     - VALUE_TOO_LARGE
     - WATCH_TOO_OLD
     - WRONG_TYPE
+    - REPLY_NOT_REMEMBERED
   ApiKey:
     string: string
     function:

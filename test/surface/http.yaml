@@ -1603,6 +1603,7 @@ routes:
       - BODY_TOO_LARGE
       - COMMAND_FAILED
       - IDEMPOTENCY_KEY_UNSUPPORTED
+      - REPLY_NOT_REMEMBERED
   redis.pipeline:
     path: /pipeline
     methods:
@@ -1636,6 +1637,7 @@ routes:
       - BODY_TOO_LARGE
       - COMMAND_FAILED
       - IDEMPOTENCY_KEY_UNSUPPORTED
+      - REPLY_NOT_REMEMBERED
   redis.live:
     path: /db/api/v1/redis/live
     methods:
@@ -3789,6 +3791,7 @@ errors:
   INVALID_IDEMPOTENCY_KEY: '400'
   IDEMPOTENCY_KEY_TOO_NEW: '400'
   IDEMPOTENCY_KEY_EXPIRED: '410'
+  REPLY_NOT_REMEMBERED: '410'
   IDEMPOTENCY_KEY_REUSED: '422'
   IDEMPOTENCY_KEY_UNSUPPORTED: '400'
   METHOD_NOT_ALLOWED: '405'
