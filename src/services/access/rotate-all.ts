@@ -155,7 +155,7 @@ export async function rotateAll(
   }
   const otherKeys: { readonly name: string; readonly key: string }[] = []
   await eachKey(deps, tenantId, (key) => {
-    if (isMade('key', key) && !isReplaced(key) && key !== ownKey())
+    if (isMade('key', key) && !isReplaced(key) && key.keyUuid !== ownKey()?.keyUuid)
       otherKeys.push({ name: key.name, key: codec.make(key) })
   })
   const current = ownKey()

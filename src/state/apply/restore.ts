@@ -5,6 +5,7 @@ import { createdAtMsOfResult, resultKey } from '../../storage/keyspace.ts'
 import { accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult, TenantId } from '../commands/commands.ts'
 import { hasFeature } from '../formats.ts'
+import { ownerIdOf } from '../tables/key-index.ts'
 import type { TenantRecord } from '../tables/tenant-table.ts'
 import type { EntryContext } from './entry-context.ts'
 import { cellOf, writeRecord } from './records.ts'
@@ -68,28 +69,29 @@ function write(
 }
 
 /** The two tenants swap everything but their data. */
-async function replace(tx: EntryContext, live: TenantRecord, restored: TenantRecord): Promise<CommandResult> {
-  const { endedSessions, tenants, eventWindows, resultMemory } = tx.tables
-  const { tenantId, scopeUuid } = restored
-  const forgottenThroughMs = await newestResultMs(tx, live.tenantId)
-  const moveKey = (keyUuid: string, to: TenantId): void =>
-    tenants.putKey(tx, { ...must(tenants.key(keyUuid), 'an entity has its keys'), tenantId: to })
-  // The indexes take keys fastest in their own order.
-  const others = hasFeature(tx, 'commandsOf09')
-    ? Array.from(tenants.otherKeys(live), ({ keyUuid }) => keyUuid)
-    : tenants.otherKeyUuids(live)
-  for (const keyUuid of [live.keyUuid, ...others]) {
-    moveKey(keyUuid, tenantId)
-    await tx.writes.pause()
+function swap(tx: EntryContext, live: TenantRecord, restored: TenantRecord): void {
+  const { tenants } = tx.tables
+  const kept = { ...live, tenantId: restored.tenantId, scopeUuid: restored.scopeUuid }
+  const dropped = { ...restored, tenantId: live.tenantId, scopeUuid: live.scopeUuid, status: 'deleting' as const }
+  const moveKey = (keyUuid: string, { tenantId }: TenantRecord): void =>
+    tenants.putKey(tx, { ...must(tenants.key(keyUuid), 'an entity has its keys'), tenantId })
+  if (hasFeature(tx, 'commandsOf09')) {
+    tenants.putTenant(tx, { ...kept, ownerId: ownerIdOf(live) })
+    tenants.putTenant(tx, { ...dropped, ownerId: ownerIdOf(restored) })
+    // If a tenant's record is damaged, a salvage finds its data through its own key.
+    for (const tenant of [kept, dropped]) moveKey(tenant.keyUuid, tenant)
+    return
   }
-  moveKey(restored.keyUuid, live.tenantId)
-  tenants.putTenant(tx, { ...live, tenantId, scopeUuid })
-  tenants.putTenant(tx, {
-    ...restored,
-    tenantId: live.tenantId,
-    scopeUuid: live.scopeUuid,
-    status: 'deleting',
-  })
+  for (const keyUuid of [live.keyUuid, ...tenants.otherKeyUuids(live)]) moveKey(keyUuid, kept)
+  moveKey(restored.keyUuid, dropped)
+  for (const tenant of [kept, dropped]) tenants.putTenant(tx, tenant)
+}
+
+async function replace(tx: EntryContext, live: TenantRecord, restored: TenantRecord): Promise<CommandResult> {
+  const { endedSessions, eventWindows, resultMemory } = tx.tables
+  const { tenantId } = restored
+  const forgottenThroughMs = await newestResultMs(tx, live.tenantId)
+  swap(tx, live, restored)
   // Requests sent before the restore must not be applied again, but their results are gone.
   resultMemory.set(tx, tenantId, { ...resultMemory.get(tenantId), forgottenThroughMs })
   endedSessions.set(tx, tenantId, endedSessions.get(live.tenantId))

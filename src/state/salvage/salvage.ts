@@ -43,6 +43,7 @@ import {
 } from '../meta-records.ts'
 import type { AppliedPoint } from '../meta-records.ts'
 import { ContentAudit, addToSum, markerChecksum } from '../state-hash.ts'
+import { ownerIdOf } from '../tables/key-index.ts'
 import { LockTable } from '../tables/lock-table.ts'
 import { ResultMemoryTable, sizeOfResult } from '../tables/result-table.ts'
 import type { RowTable } from '../tables/row-table.ts'
@@ -379,6 +380,7 @@ async function salvageTenants(from: RecordSource, state: SalvagedState, report: 
   const { tenants } = state.tables
   /** The keys that each sound record of a tenant lists. */
   const lists = new Map<TenantId, readonly string[]>()
+  const ownerIds = new Set<TenantId>()
   const damagedKeyUuids: string[] = []
   const damagedIds = new Set<TenantId>()
   const keys: KeyRecord[] = []
@@ -388,8 +390,10 @@ async function salvageTenants(from: RecordSource, state: SalvagedState, report: 
       damagedIds.add(tenantId)
       continue
     }
-    if (tenants.tenant(tenantId)?.hasStrictTokens === true) addFeature(state, 'strictTokens')
-    if (tenants.tenant(tenantId)?.limits.apiKeys !== undefined) addFeature(state, 'commandsOf09')
+    const { hasStrictTokens, limits, ownerId } = must(tenants.tenant(tenantId), 'the entity was loaded just now')
+    if (hasStrictTokens) addFeature(state, 'strictTokens')
+    if (limits.apiKeys !== undefined || ownerId !== undefined) addFeature(state, 'commandsOf09')
+    ownerIds.add(ownerId ?? tenantId)
     state.reserve(tenantId)
     await state.put(entry)
   }
@@ -405,10 +409,10 @@ async function salvageTenants(from: RecordSource, state: SalvagedState, report: 
   for (const [tenantId, listed] of lists) restoreKeys(tenantId, listed, state)
   for (const keyUuid of damagedKeyUuids) if (tenants.key(keyUuid) === undefined) report.lost(`the API key ${keyUuid}`)
   const orphans = Map.groupBy(
-    keys.filter((key) => !lists.has(key.tenantId)),
-    ({ tenantId }) => tenantId,
+    keys.filter((key) => !ownerIds.has(ownerIdOf(key))),
+    ownerIdOf,
   )
-  for (const [tenantId, owned] of orphans) restoreEntity(tenantId, owned, state, report)
+  for (const [ownerId, owned] of orphans) restoreEntity(ownerId, owned, state, report)
   if (damagedIds.has(ROOT_TENANT_ID)) report.lost('the limits of root')
   for (const tenantId of damagedIds) {
     if (tenants.tenant(tenantId) === undefined)
@@ -447,18 +451,22 @@ function restoreKeys(tenantId: TenantId, listed: readonly string[], state: Salva
 }
 
 function restoreEntity(
-  tenantId: TenantId,
+  ownerId: TenantId,
   keys: readonly KeyRecord[],
   state: SalvagedState,
   report: SalvageReport,
 ): void {
+  // Each restore in place gives a tenant a higher ID. If no key has the latest, the one found can belong to the replaced data.
+  const tenantId = keys.reduce((highest, key) => Math.max(highest, key.tenantId), 0)
+  if (tenantId !== ROOT_TENANT_ID && state.tables.tenants.tenant(tenantId) !== undefined) return
   const name = tenantId === ROOT_TENANT_ID ? 'root' : `salvaged-${tenantId}`
   const keyUuid = keys.find((key) => key.kind === 'entity' && key.expiresAtMs === 0 && !isChosen(key))?.keyUuid ?? ''
   state.reserve(tenantId)
   // The tenant's own key and a chosen one can exceed the limit.
-  if (keys.length > KEYS_BEFORE_QUOTA_MAX + 2) addFeature(state, 'commandsOf09')
+  if (keys.length > KEYS_BEFORE_QUOTA_MAX + 2 || ownerId !== tenantId) addFeature(state, 'commandsOf09')
   state.tables.tenants.putTenant(state.tx, {
     tenantId,
+    ownerId: ownerId === tenantId ? undefined : ownerId,
     name,
     keyUuid,
     // The original is lost. Any unique value works.

@@ -8,6 +8,14 @@ import type { KeyKind, KeyRecord } from './tenant-table.ts'
 export const isReplaced = ({ createdAtMs, expiresAtMs, ttlMs }: KeyRecord): boolean =>
   expiresAtMs !== expiryOf(ttlMs, createdAtMs)
 
+export interface Owned {
+  readonly tenantId: TenantId
+  readonly ownerId?: TenantId | undefined
+}
+
+/** What a tenant and its keys have in common. A restore in place changes the tenant's ID, but not this one. */
+export const ownerIdOf = ({ ownerId, tenantId }: Owned): TenantId => ownerId ?? tenantId
+
 /** Both include expired keys until they are deleted. */
 export interface KeyCounts {
   readonly current: number
@@ -20,20 +28,23 @@ const NO_KEYS: KeyCounts = { current: 0, replaced: 0 }
 export type KeyCursor = Pick<KeyRecord, 'createdAtMs' | 'keyUuid'>
 
 /** Some keys of a tenant. Keys of one kind are sorted by name, and all others from oldest to newest. */
-export type KeySearch = { readonly tenantId: TenantId } & (
-  | { readonly kind?: undefined; readonly name?: undefined; readonly after?: KeyCursor | undefined }
-  | { readonly kind: KeyKind; readonly name?: undefined; readonly after?: undefined }
-  | { readonly kind: KeyKind; readonly name: string; readonly after?: KeyCursor | undefined }
-)
+export type KeySearch = Owned &
+  (
+    | { readonly kind?: undefined; readonly name?: undefined; readonly after?: KeyCursor | undefined }
+    | { readonly kind: KeyKind; readonly name?: undefined; readonly after?: undefined }
+    | { readonly kind: KeyKind; readonly name: string; readonly after?: KeyCursor | undefined }
+  )
 
 const compareAges = (one: KeyCursor, other: KeyCursor): number =>
   one.createdAtMs - other.createdAtMs || compareTexts(one.keyUuid, other.keyUuid)
 
 /** 0 if the key is among those that are searched for, wherever the search starts. */
-const compareTo = (key: KeyRecord, { kind, name, tenantId }: KeySearch): number =>
-  key.tenantId - tenantId || compareTexts(key.kind, kind ?? key.kind) || compareTexts(key.name, name ?? key.name)
+const compareTo = (key: KeyRecord, search: KeySearch): number =>
+  ownerIdOf(key) - ownerIdOf(search) ||
+  compareTexts(key.kind, search.kind ?? key.kind) ||
+  compareTexts(key.name, search.name ?? key.name)
 
-const byAge = (one: KeyRecord, other: KeyRecord): number => one.tenantId - other.tenantId || compareAges(one, other)
+const byAge = (one: KeyRecord, other: KeyRecord): number => ownerIdOf(one) - ownerIdOf(other) || compareAges(one, other)
 const byName = (one: KeyRecord, other: KeyRecord): number => compareTo(one, other) || compareAges(one, other)
 
 export class KeyIndex {
@@ -51,20 +62,20 @@ export class KeyIndex {
   /** Call this for each record that is added to the map or leaves it. */
   count(key: KeyRecord | undefined, delta: 1 | -1): void {
     if (key === undefined) return
-    let { current, replaced } = this.counts(key.tenantId)
+    let { current, replaced } = this.counts(key)
     if (isReplaced(key)) replaced += delta
     else current += delta
-    if (current + replaced === 0) this.#counts.delete(key.tenantId)
-    else this.#counts.set(key.tenantId, { current, replaced })
+    if (current + replaced === 0) this.#counts.delete(ownerIdOf(key))
+    else this.#counts.set(ownerIdOf(key), { current, replaced })
   }
 
   /** As seen by the transaction. */
-  counts(tenantId: TenantId): KeyCounts {
-    return this.#counts.get(tenantId) ?? NO_KEYS
+  counts(owned: Owned): KeyCounts {
+    return this.#counts.get(ownerIdOf(owned)) ?? NO_KEYS
   }
 
-  committedCounts(tenantId: TenantId): KeyCounts {
-    return this.#counts.getCommitted(tenantId) ?? NO_KEYS
+  committedCounts(owned: Owned): KeyCounts {
+    return this.#counts.getCommitted(ownerIdOf(owned)) ?? NO_KEYS
   }
 
   /** As seen by the transaction, in an order that does not depend on where its batch has begun. Change no key while you iterate. */

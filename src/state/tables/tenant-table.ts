@@ -1,7 +1,7 @@
 // Tenants and their keys, in memory and as records.
 import { must } from '../../base/assert.ts'
 import { added, boolean, choice, struct } from '../../base/binary-fields.ts'
-import type { ValueOf } from '../../base/binary-fields.ts'
+import type { Field, ValueOf } from '../../base/binary-fields.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { kept } from '../../base/kept-bytes.ts'
 import type { Rule } from '../../contract/grant.ts'
@@ -15,11 +15,14 @@ import { allLimits, grantOrNull } from '../commands/tenant-codec.ts'
 import { DEFAULT_CACHE_BITS } from '../database-keys.ts'
 import { hasFeature } from '../formats.ts'
 import type { EntryWrites } from '../pending-writes.ts'
-import { KeyIndex } from './key-index.ts'
-import type { KeyCounts, KeySearch } from './key-index.ts'
+import { KeyIndex, ownerIdOf } from './key-index.ts'
+import type { KeyCounts, KeySearch, Owned } from './key-index.ts'
 import { SortedView, StagedMap, TextIndex, compareTexts } from './staged-map.ts'
 
 export { isReplaced } from './key-index.ts'
+
+/** See ownerIdOf(). Absent until a tenant is restored in place in the format `commandsOf09`. */
+const ownerIdField = added(uint32 as Field<TenantId | undefined>, undefined)
 
 const tenantFields = struct({
   name: shortText,
@@ -40,15 +43,15 @@ const tenantFields = struct({
   notifyBits: added(uint32, 0),
   /** Has no effect. It is kept for a rollback, because earlier releases accept tokens without permissions unless it is set. */
   hasStrictTokens: added(boolean, false),
+  ownerId: ownerIdField,
 })
 export const tenantPayload = payloadOf('an entity record', tenantFields)
 
-export interface TenantRecord extends Omit<ValueOf<typeof tenantFields>, 'otherKeyUuids'> {
-  readonly tenantId: TenantId
-}
+export interface TenantRecord extends Omit<ValueOf<typeof tenantFields>, 'otherKeyUuids' | 'ownerId'>, Owned {}
 
 /** Unset times are 0. */
 const keyFields = struct({
+  /** The stored one can be from before a restore in place, except in the tenant's own key. The table returns the current one. */
   tenantId: uint32,
   /** `tenant`: the tenant's own key, one that it has replaced, or a chosen key. `alias`: may do the same, except manage keys. `key`: has a grant. */
   kind: choice(['entity', 'alias', 'key']),
@@ -62,11 +65,12 @@ const keyFields = struct({
   expiresAtMs: uint48,
   /** The key's original TTL. 0 means no expiration. A replacement gets the same TTL. */
   ttlMs: uint48,
+  ownerId: ownerIdField,
 })
 export const keyPayload = payloadOf('a key record', keyFields)
 
 /** A key that can authenticate. */
-export interface KeyRecord extends ValueOf<typeof keyFields> {
+export interface KeyRecord extends Omit<ValueOf<typeof keyFields>, 'ownerId'>, Owned {
   readonly keyUuid: string
 }
 export type KeyKind = KeyRecord['kind']
@@ -116,6 +120,8 @@ type FormattedWrites = EntryWrites & { readonly format: number }
 export class TenantTable {
   readonly #tenants = new StagedMap<TenantId, TenantRecord>()
   readonly #keys = new StagedMap<string, KeyRecord>()
+  /** The IDs of the tenants that have an `ownerId`, by that. */
+  readonly #tenantIds = new StagedMap<TenantId, TenantId>()
   readonly #index = new KeyIndex(this.#keys)
   /** All tenants except root. */
   readonly #byKeyUuid = new SortedView(this.#tenants, {
@@ -145,7 +151,7 @@ export class TenantTable {
   loadTenant(key: Buffer, value: Buffer): readonly string[] {
     const tenantId = tenantIdOfKey(key)
     const { otherKeyUuids, ...tenant } = tenantPayload.decode(decodeRecord(key, value).payload)
-    this.#tenants.set(tenantId, { tenantId, ...tenant })
+    this.#setTenant({ tenantId, ...tenant })
     this.commit()
     return otherKeyUuids
   }
@@ -179,17 +185,18 @@ export class TenantTable {
   }
 
   key(keyUuid: string): KeyRecord | undefined {
-    return this.#keys.get(keyUuid)
+    const key = this.#keys.get(keyUuid)
+    return key && withTenantId(key, this.#tenantIds.get(ownerIdOf(key)))
   }
 
   /** Without the tenant's own key. Change no key while you iterate. */
   otherKeys({ keyUuid, tenantId }: TenantRecord): IteratorObject<KeyRecord> {
-    return this.#index.find({ tenantId }).filter((key) => key.keyUuid !== keyUuid)
+    return this.#find({ tenantId }).filter((key) => key.keyUuid !== keyUuid)
   }
 
   /** Those of one kind. */
   keysOfKind(tenantId: TenantId, kind: KeyKind): IteratorObject<KeyRecord> {
-    return this.#index.find({ tenantId, kind }).filter((key) => key.keyUuid !== this.tenant(tenantId)?.keyUuid)
+    return this.#find({ tenantId, kind }).filter((key) => key.keyUuid !== this.tenant(tenantId)?.keyUuid)
   }
 
   /** Sorted. 0.8.0 changes keys in this order, and the state's hash depends on it. */
@@ -199,12 +206,19 @@ export class TenantTable {
 
   /** Only keys with a grant. */
   keysNamed(tenantId: TenantId, name: string): IteratorObject<KeyRecord> {
-    return this.#index.find({ tenantId, kind: 'key', name })
+    return this.#find({ tenantId, kind: 'key', name })
+  }
+
+  #find(search: KeySearch & { readonly after?: undefined }): IteratorObject<KeyRecord> {
+    const { tenantId } = search
+    return this.#index
+      .find({ ...search, ownerId: this.tenant(tenantId)?.ownerId })
+      .map((key) => withTenantId(key, tenantId))
   }
 
   /** Without the tenant's own key. */
-  keyCounts({ keyUuid, tenantId }: TenantRecord): KeyCounts {
-    return withoutOwn(this.#index.counts(tenantId), this.#keys.get(keyUuid))
+  keyCounts(tenant: TenantRecord): KeyCounts {
+    return withoutOwn(this.#index.counts(tenant), this.#keys.get(tenant.keyUuid))
   }
 
   /** The active tenants with this name. */
@@ -214,16 +228,24 @@ export class TenantTable {
 
   /** A tenant that is being deleted can still have the same one. */
   chosenKey(digest: Uint8Array): KeyRecord | undefined {
-    return this.#byDigest.find(hexOf(digest)).find(({ tenantId }) => this.activeTenant(tenantId) !== undefined)
+    return this.#byDigest
+      .find(hexOf(digest))
+      .flatMap(({ keyUuid }) => this.key(keyUuid) ?? [])
+      .find(({ tenantId }) => this.activeTenant(tenantId) !== undefined)
   }
 
   /** Call this after the changes to its keys. */
   putTenant(tx: FormattedWrites, tenant: TenantRecord): void {
     const key = tenantKey(tenant.tenantId)
     const otherKeyUuids = hasFeature(tx, 'commandsOf09') ? [] : this.otherKeyUuids(tenant)
-    const payload = tenantPayload.encode({ ...tenant, otherKeyUuids })
+    const payload = tenantPayload.encode({ ...tenant, otherKeyUuids, ownerId: tenant.ownerId })
     tx.writes.put(key, encodeRecord(key, tx.index, 0, payload), tx.writes.get(key))
+    this.#setTenant(tenant)
+  }
+
+  #setTenant(tenant: TenantRecord): void {
     this.#tenants.set(tenant.tenantId, tenant)
+    if (tenant.ownerId !== undefined) this.#tenantIds.set(tenant.ownerId, tenant.tenantId)
   }
 
   /** Call this after keys were added or deleted. A stored list is never outdated, because a salvage would bring deleted keys back. */
@@ -237,11 +259,13 @@ export class TenantTable {
   deleteTenant(tx: EntryWrites, tenantId: TenantId): void {
     const key = tenantKey(tenantId)
     tx.writes.delete(key, must(tx.writes.get(key), 'the entity is stored'))
+    this.#tenantIds.delete(this.tenant(tenantId)?.ownerId ?? tenantId)
     this.#tenants.delete(tenantId)
   }
 
-  putKey(tx: EntryWrites, record: KeyRecord): void {
-    const key = authKey(record.keyUuid)
+  putKey(tx: EntryWrites, given: KeyRecord): void {
+    const key = authKey(given.keyUuid)
+    const record = { ...given, ownerId: this.tenant(given.tenantId)?.ownerId }
     tx.writes.put(key, encodeRecord(key, tx.index, 0, keyPayload.encode(record)), tx.writes.get(key))
     this.#setKey(record)
   }
@@ -270,6 +294,7 @@ export class TenantTable {
     this.#byDigest.update()
     this.#restoring.update()
     this.#tenants.commit()
+    this.#tenantIds.commit()
     this.#keys.commit()
   }
 
@@ -282,26 +307,28 @@ export class TenantTable {
   committedKey(keyUuid: string): KeyRecord | undefined {
     const key = this.#keys.getCommitted(keyUuid)
     if (key === undefined) return undefined
-    return this.#tenants.getCommitted(key.tenantId)?.status === 'active' ? key : undefined
+    const tenantId = this.#tenantIds.getCommitted(ownerIdOf(key)) ?? key.tenantId
+    return this.#tenants.getCommitted(tenantId)?.status === 'active' ? withTenantId(key, tenantId) : undefined
   }
 
   /** As seen by readers, without the tenant's own key. None unless the tenant is active. */
   *committedKeys(search: KeySearch): Generator<KeyRecord> {
     const tenant = this.#tenants.getCommitted(search.tenantId)
-    if (tenant?.status === 'active')
-      yield* this.#index.findCommitted(search).filter((key) => key.keyUuid !== tenant.keyUuid)
+    if (tenant?.status !== 'active') return
+    for (const key of this.#index.findCommitted({ ...search, ownerId: tenant.ownerId }))
+      if (key.keyUuid !== tenant.keyUuid) yield withTenantId(key, tenant.tenantId)
   }
 
   /** The number of those. */
   committedKeyCounts(tenantId: TenantId): KeyCounts {
     const tenant = this.#tenants.getCommitted(tenantId)
     if (tenant?.status !== 'active') return { current: 0, replaced: 0 }
-    return withoutOwn(this.#index.committedCounts(tenantId), this.#keys.getCommitted(tenant.keyUuid))
+    return withoutOwn(this.#index.committedCounts(tenant), this.#keys.getCommitted(tenant.keyUuid))
   }
 
   /** As seen by readers. */
   isRevoked(tenantId: TenantId): boolean {
-    const { current, replaced } = this.#index.committedCounts(ROOT_TENANT_ID)
+    const { current, replaced } = this.#index.committedCounts(ROOT)
     if (current + replaced === 0) return false
     const tenant = this.#tenants.getCommitted(tenantId)
     return tenant !== undefined && this.#keys.getCommitted(revocationOf(tenant)) !== undefined
@@ -316,7 +343,7 @@ export class TenantTable {
   }
 
   committedChosenKey(digest: Uint8Array): KeyRecord | undefined {
-    return this.#byDigest.findCommitted(hexOf(digest)).find(({ keyUuid }) => this.committedKey(keyUuid) !== undefined)
+    return this.#byDigest.findCommitted(hexOf(digest)).flatMap(({ keyUuid }) => this.committedKey(keyUuid) ?? [])[0]
   }
 
   /** As seen by readers. */
@@ -327,9 +354,10 @@ export class TenantTable {
   /** Committed keys that have expired at `nowMs`, except those of tenants that are being deleted. */
   expiredKeys(nowMs: number, countMax: number): KeyRecord[] {
     const keys: KeyRecord[] = []
-    for (const key of this.#byExpiry.from()) {
-      if (keys.length === countMax || !isExpired(key.expiresAtMs, nowMs)) break
-      if (this.committedKey(key.keyUuid) !== undefined) keys.push(key)
+    for (const { expiresAtMs, keyUuid } of this.#byExpiry.from()) {
+      if (keys.length === countMax || !isExpired(expiresAtMs, nowMs)) break
+      const key = this.committedKey(keyUuid)
+      if (key !== undefined) keys.push(key)
     }
     return keys
   }
@@ -351,6 +379,10 @@ function shared<List extends readonly string[]>(list: List): List {
 
 function withSharedLists(rule: Rule): Rule {
   return { ...rule, permissions: shared(rule.permissions), spaces: shared(rule.spaces) }
+}
+
+function withTenantId(key: KeyRecord, tenantId = key.tenantId): KeyRecord {
+  return key.tenantId === tenantId ? key : { ...key, tenantId }
 }
 
 function withoutOwn({ current, replaced }: KeyCounts, own: KeyRecord | undefined): KeyCounts {

@@ -75,11 +75,12 @@ export async function linesOfStore(store: OrderedStore, reader: StateReader): Pr
   for (const { key } of entries) if (key[0] === PREFIXES.entity) tenantIds.add(tenantIdOfKey(key))
   const lines: string[] = []
   for (const tenantId of tenantIds) lines.push(factsLine(tenantId, factsOfReader(reader, tenantId)))
+  const idsByOwner = new Map(Array.from(tenantIds, (id) => [reader.tenant(id)?.ownerId ?? id, id]))
   const audit = new ContentAudit()
   for (const entry of entries) audit.add(entry)
   for (const entry of withWholeStrings(entries)) {
     if (entry.key[0] === PREFIXES.meta) continue
-    const line = lineOf(entry)
+    const line = lineOf(entry, idsByOwner)
     if (line !== null) lines.push(line)
     else if (!tenantIds.has(tenantIdOfKey(entry.key))) lines.push(`left over: ${entry.key.toString('hex')}`)
   }
@@ -117,7 +118,7 @@ export function firstDifference(actual: readonly string[], expected: readonly st
 }
 
 /** Returns null for records that factsLine() already covers. */
-function lineOf({ key, value }: StoreEntry): string | null {
+function lineOf({ key, value }: StoreEntry, idsByOwner: ReadonlyMap<TenantId, TenantId>): string | null {
   switch (key[0]) {
     case PREFIXES.value:
     case PREFIXES.cache: {
@@ -148,6 +149,7 @@ function lineOf({ key, value }: StoreEntry): string | null {
       const record = keyPayload.decode(decodeRecord(key, value).payload)
       return keyLine(key.toString('utf8', 1), {
         ...record,
+        tenantId: idsByOwner.get(record.ownerId ?? record.tenantId) ?? -1,
         grant: JSON.stringify(record.grant),
         usedAtMs: record.lastUsedAtMs,
       })

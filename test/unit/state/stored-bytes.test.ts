@@ -187,7 +187,7 @@ test('names that are stored as their position', () => {
     hasStrictTokens: false,
   }
   const [active, deleting, restoring] = (['active', 'deleting', 'restoring'] as const).map((status) =>
-    tenantPayload.encode({ ...strings, status, createdAtMs: 0, limits: UNLIMITED }),
+    tenantPayload.encode({ ...strings, status, createdAtMs: 0, limits: UNLIMITED, ownerId: undefined }),
   )
   const at = active?.findIndex((byte, index) => byte !== deleting?.[index]) ?? -1
   expect([active?.[at], deleting?.[at], restoring?.[at]]).toEqual([0, 1, 2])

@@ -1,16 +1,19 @@
 // The commands that restore a tenant next to a live one or in its place.
 import type { Command } from '../../../../src/state/commands/commands.ts'
 import type { RestoreEnding } from '../../../../src/state/commands/command-kinds.ts'
+import { authKey } from '../../../../src/storage/keyspace.ts'
 import {
   StateDriver,
   UNLIMITED,
   asAlias,
   createAlias,
   createTenant,
+  deleteTenant,
   once,
   publish,
   purge,
   set,
+  setLimits,
 } from '../state-fixtures.ts'
 
 const LIVE = 1
@@ -71,6 +74,40 @@ test('all keys of a replaced tenant lead to the restored data, and the old data 
   expect(await state.apply(purge(LIVE, 100))).toMatchObject({ done: true })
   expect(state.reader.tenant(LIVE)).toBeUndefined()
   expect(state.reader.key('live')).toMatchObject({ tenantId: RESTORED })
+})
+
+test.each(['one batch', 'separate batches'])('in the new format, no other key is rewritten, in %s', async (mode) => {
+  const stored = () => state.stores.current().get(authKey('alias'))
+  const before = stored()
+  const last = RESTORED + 1
+  const commands: Command[] = [
+    setLimits(LIVE, { apiKeys: 4 }),
+    begin(),
+    REPLACE,
+    createAlias(RESTORED, 'between'),
+    createAlias(RESTORED, 'deleted'),
+    begin('again'),
+    { type: 'restore.end', timeMs: 1000, tenantId: last, ending: { type: 'replace', replacedId: RESTORED } },
+    purge(LIVE, 100),
+    purge(RESTORED, 100),
+    createAlias(last, 'later'),
+    createAlias(last, 'too many'),
+    { type: 'key.delete', timeMs: 1000, tenantId: last, keyUuid: 'deleted' },
+    asAlias('alias', set('k', 'x', { tenantId: last })),
+  ]
+  const results = []
+  for (const batch of mode === 'one batch' ? [commands] : commands.map((one) => [one]))
+    results.push(...(await state.applyAll(...batch)))
+  expect(results.filter(({ ok }) => !ok)).toEqual([{ ok: false, code: 'KEY_LIMIT_REACHED' }])
+  expect(stored()).toEqual(before)
+  for (const { reader } of [state, await StateDriver.open(state.stores)]) {
+    const keys = ['alias', 'between', 'later'].map((keyUuid) => ({ keyUuid, tenantId: last }))
+    expect([...reader.keysOf(last)]).toMatchObject(keys)
+    expect(keys.map(({ keyUuid }) => reader.key(keyUuid))).toMatchObject(keys)
+    expect(reader.keyCounts(last)).toEqual({ current: 3, replaced: 0 })
+  }
+  await state.applyAll(deleteTenant('live'), purge(last, 100))
+  expect(stored()).toBeUndefined()
 })
 
 test('a request that was authenticated before the replacement changes nothing and can be sent again', async () => {

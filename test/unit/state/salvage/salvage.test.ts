@@ -34,6 +34,7 @@ import {
   purge,
   recountUsage,
   set,
+  setLimits,
   setnx,
   sweep,
   txn,
@@ -313,6 +314,25 @@ describe('a damaged internal record', () => {
     const { state, report } = await salvaged()
     expect(report.losses).toEqual([expect.stringContaining('the API key lost')])
     expect([...state.reader.keysOf(TENANT)]).toMatchObject([{ keyUuid: 'kept' }])
+  })
+
+  test.each([
+    ['a tenant', tenantKey(TENANT + 1)],
+    ['its own key', authKey('tenant')],
+  ])('of %s that was restored in place leaves its keys with the restored data', async (_, key) => {
+    const driver = await StateDriver.open(stores)
+    const tenantId = TENANT + 1
+    await driver.applyAll(
+      setLimits(TENANT, { apiKeys: 5 }),
+      { type: 'restore.begin', timeMs: 0, keyUuid: 'r', scopeUuid: 'r', name: 'r', tokenDigest: Buffer.alloc(32) },
+      { type: 'restore.end', timeMs: 0, tenantId, ending: { type: 'replace', replacedId: TENANT } },
+    )
+    damaged = stores.current()
+    await damage(key)
+    const { state } = await salvaged()
+    await state.apply(purge(TENANT, 100))
+    expect(['tenant', 'alias'].map((one) => state.reader.key(one)?.tenantId)).toEqual([tenantId, tenantId])
+    expect([...state.reader.keysOf(tenantId)]).toMatchObject([{ keyUuid: 'alias' }])
   })
 
   test('of a tenant is recreated from its keys, without its name and limits', async () => {
