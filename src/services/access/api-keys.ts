@@ -20,7 +20,7 @@ import { isRepeated, newUuid, once, stepOf } from '../requests/idempotency.ts'
 import { rejectionError } from '../requests/proposer.ts'
 import type { ApiKeyParts } from './api-key-parts.ts'
 import { commonRules, mayGrant, patternsOf, permissionsOf } from './grants.ts'
-import { inBatches } from './key-batches.ts'
+import { inBatches, requireSameTenant } from './key-batches.ts'
 import { newRuleOf } from './new-rules.ts'
 import {
   deleteWithReplaced,
@@ -49,6 +49,8 @@ export function createApiKeys(deps: ApiKeyParts) {
   async function begin(caller: Caller): Promise<void> {
     requireManager(caller)
     await replicator.readBarrier()
+    // After a restore in place, the caller's tenant would seem to have no keys.
+    readGate.requireAccess(caller)
   }
 
   return {
@@ -254,6 +256,7 @@ async function deleteNamed(deps: ApiKeyParts, caller: Caller, name: string): Pro
   try {
     for (let round = 0; !isRepeated(last, reader); round += 1) {
       await replicator.readBarrier()
+      requireSameTenant(reader, caller.tenantId)
       const left = nextKeys()
       if (left.length === 0) break
       if (round === DELETION_ROUNDS_MAX) throw new Error('it keeps being rotated')

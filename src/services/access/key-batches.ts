@@ -1,10 +1,15 @@
 // Works through many API keys, a few at a time, so that the requests of other tenants get their turn in between.
 import type { TenantId } from '../../state/commands/commands.ts'
-import type { KeyRecord } from '../../state/state-reader.ts'
+import type { KeyRecord, StateReader } from '../../state/state-reader.ts'
 import type { Parts } from '../parts.ts'
 
 const KEYS_PER_BATCH = 128
 const KEYS_PER_TURN = 1_000
+
+/** Call this before you conclude that no keys are left. A restore in place gives the tenant a new ID, and the old one has none. */
+export function requireSameTenant(reader: StateReader, tenantId: TenantId): void {
+  if (reader.tenant(tenantId)?.status !== 'active') throw new Error('the tenant was deleted or restored meanwhile')
+}
 
 /** Visits the keys of a tenant, including those that are created meanwhile. Its own key comes last. */
 export async function eachKey(

@@ -13,7 +13,7 @@ import { isRepeated, newUuid, once, stepOf } from '../requests/idempotency.ts'
 import type { Requester } from '../requests/idempotency.ts'
 import type { ApiKeyParts } from './api-key-parts.ts'
 import { hasKeyQuota, noRoomForOverlap } from './api-keys.ts'
-import { eachKey, inBatches } from './key-batches.ts'
+import { eachKey, inBatches, requireSameTenant } from './key-batches.ts'
 import { PLACEHOLDER_DIGEST, isPlaceholder, overlapFor } from './replaced-keys.ts'
 import { tokenDigest } from './tokens.ts'
 
@@ -64,6 +64,7 @@ export async function rotateAll(
   let requester = root
   /** The idempotency key has expired. No repetition can begin anymore, so this request must go on without it. */
   let isLate = false
+  /** A rejection is remembered too. So a step for a key names the tenant's ID, and can succeed after a restore in place. */
   async function submit(step: string, command: DirectCommand): Promise<CommandResult> {
     const { idempotency: _, ...late } = requester
     const result = await proposer.submit(once(isLate ? late : stepOf(requester, step), command))
@@ -88,7 +89,7 @@ export async function rotateAll(
   /** Resolves with the UUID of the successor, or undefined if the old key is gone. */
   async function rotate(old: KeyRecord, purpose: Purpose): Promise<string | undefined> {
     const rotation = rotationOf(old, purpose, old.keyUuid)
-    const result = await submit(old.keyUuid, rotation)
+    const result = await submit(`${tenantId} ${old.keyUuid}`, rotation)
     if (!result.ok && result.code !== 'API_KEY_NOT_FOUND') throw insiError(result.code)
     return result.ok ? rotation.newKeyUuid : undefined
   }
@@ -99,7 +100,7 @@ export async function rotateAll(
       const step = `successor of ${old.keyUuid}`
       const fields = { ...newKey(old, 'key', step), name: old.name, grant: old.grant }
       const ttlMs = Math.max(1, old.expiresAtMs - fields.timeMs)
-      const result = await submit(step, { type: 'key.create', ...fields, ttlMs })
+      const result = await submit(`${tenantId} ${step}`, { type: 'key.create', ...fields, ttlMs })
       if (!result.ok) throw insiError(result.code)
       return fields.keyUuid
     }
@@ -120,6 +121,7 @@ export async function rotateAll(
         if (isMade('unused', key)) unused.push(key)
         else if (isOld(key, round)) left.push(key)
       })
+      requireSameTenant(reader, tenantId)
       await inBatches(unused, ({ keyUuid }) => remove(keyUuid))
       if (left.length === 0) return
       requester = left.length > AUDITED_KEYS_MAX ? unaudited : root

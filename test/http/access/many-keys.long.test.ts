@@ -175,3 +175,57 @@ test('a rotation of all keys outlasts its idempotency key', async () => {
   expect(rotated.other_keys.map(({ name }) => name).sort()).toEqual(names)
   expect(counts()).toEqual({ current: names.length, replaced: 0 })
 })
+
+/** Restores the tenant in place before one of the following read barriers or proposals. The result ends that, and says whether it has happened. */
+async function restoreAtStep(number: number): Promise<() => boolean> {
+  const { replicator } = node
+  const url = `http://127.0.0.1:${node.port('private')}/db/api/v1/cluster/backup`
+  const body = Buffer.from(await (await fetch(url, { headers: { Authorization: ROOT_KEY } })).arrayBuffer())
+  const [propose, readBarrier] = [replicator.propose.bind(replicator), replicator.readBarrier.bind(replicator)]
+  let count = 0
+  async function step(): Promise<void> {
+    if (++count !== number) return
+    const path = '/db/api/v1/admin/entity/restore?entity=fleet'
+    expect(await node.call('private', path, { token: ROOT_KEY, method: 'PUT', body })).toMatchObject({ status: 200 })
+  }
+  replicator.propose = (...args) => step().then(() => propose(...args))
+  replicator.readBarrier = (...args) => step().then(() => readBarrier(...args))
+  return () => {
+    Object.assign(replicator, { propose, readBarrier })
+    return count >= number
+  }
+}
+
+async function expectEnded(step: number, keys: readonly Reply[]): Promise<void> {
+  const uses = await Promise.all(keys.map(({ key }) => call('key.own', key)))
+  expect([step, ...uses.map(({ status }) => status)]).toEqual([step, 401, 401])
+}
+
+test('a rotation of all keys only succeeds if it is complete, at whichever step the tenant is restored', async () => {
+  await start()
+  for (let step = 1, isReached = true; isReached; step += 1) {
+    const keys = [await create('meter'), await create('meter', { ttl_ms: 3_600_000 })]
+    const headers = { 'Idempotency-Key': newIdempotencyKey(clock.nowMs()) }
+    const end = await restoreAtStep(step)
+    let reply = await rotateAll(0, headers)
+    isReached = end()
+    if (reply.status !== 200) reply = await rotateAll(0, reply.status === 503 ? headers : {})
+    expect([step, reply.status]).toEqual([step, 200])
+    await expectEnded(step, keys)
+    expect([step, reply.other_keys.length]).toEqual([step, 2])
+    owner = reply.key
+    expect(await call('key.delete', owner, { key: 'meter' })).toMatchObject({ status: 200 })
+  }
+})
+
+test('a deletion by name only succeeds if it is complete, at whichever step the tenant is restored', async () => {
+  await start()
+  for (let step = 1, isReached = true; isReached; step += 1) {
+    const keys = [await create('meter'), await create('meter')]
+    const end = await restoreAtStep(step)
+    const { status } = await call('key.delete', owner, { key: 'meter' })
+    isReached = end()
+    if (status === 503) await call('key.delete', owner, { key: 'meter' })
+    await expectEnded(step, keys)
+  }
+})
