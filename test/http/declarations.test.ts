@@ -2,9 +2,12 @@
 import { createHmac } from 'node:crypto'
 import type { AdminClient } from '../../src/client/admin-client.ts'
 import { parseConfig } from '../../src/config/load.ts'
+import { PREVIOUS_RELEASE } from '../../src/config/previous-release.ts'
 import { insiError } from '../../src/contract/errors.ts'
+import { tokenDigest } from '../../src/services/access/tokens.ts'
 import { ROOT_REQUESTER } from '../../src/services/requests/idempotency.ts'
 import { createServices } from '../../src/services/services.ts'
+import { DeclaredTenants } from '../../src/services/tenants/declared-tenants.ts'
 import { sessionHeaders } from '../support/connections/console-session.ts'
 import { connectAdmin } from '../support/admin-client.ts'
 import { eventually } from '../support/eventually.ts'
@@ -237,6 +240,20 @@ test('a guessable key is neither accepted nor declared once other machines can c
     await expect(async () => authenticator.authenticate(text)).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
   const weak = declarations.ensure({ name: 'shop', id: null, limits: {}, apiKey: 'secret' }, ROOT_REQUESTER)
   await expect(weak).rejects.toMatchObject(refusal('INVALID_CHOSEN_KEY', 'shorter than 16'))
+})
+
+test('a declaration that waits for the confirmation of an upgrade counts as refused', async () => {
+  const { replicator, services, servicesDeps } = node.http
+  const { config } = parseConfig(
+    `instanceSecret: ${SECRET}\nnodes: { node0: { publicBinding: ":1", privateBinding: ":2", raftBinding: ":3" } }
+entities: { shop: { apiKey: ${STRONG}, limits: { apiKeys: 7 } } }`,
+    { path: 'cluster.yaml' },
+  )
+  const { audit, declarations } = services
+  const declared = new DeclaredTenants({ ...servicesDeps, audit, declarations }, config.entities)
+  replicator.announce(PREVIOUS_RELEASE.commandVersion)
+  await expect(declared.awaitKey(tokenDigest(STRONG))).rejects.toMatchObject({ code: 'UPGRADE_PENDING' })
+  expect(declared.refusedCount).toBe(1)
 })
 
 test('after a restore with another instance secret, a known key is returned and signs tokens again', async () => {

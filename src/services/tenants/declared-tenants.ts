@@ -142,5 +142,5 @@ function isRefusal(error: unknown): boolean {
 
 /** Whether an operator has to fix it. */
 function isLasting(error: unknown): boolean {
-  return !(error instanceof InsiError) || isRefusal(error) || error.code === 'DISK_FULL'
+  return !(error instanceof InsiError) || isRefusal(error) || ['DISK_FULL', 'UPGRADE_PENDING'].includes(error.code)
 }
