@@ -3,11 +3,14 @@ import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { AUTHORIZATION_LEASE_MS, AUTHORIZATION_RENEW_MS, REVOCATION_WAIT_MS } from '../../contract/limits.ts'
+import type { AppliedMembers } from '../../contract/replica-status.ts'
 import type { Replicator } from '../../peers/replicator.ts'
 import type { Parts } from '../parts.ts'
 
 /** Thousands of clients can wait for the same barrier. If all continued at once, the node would miss heartbeats and lose its lease again. */
 const TAKERS_PER_TURN_MAX = 64
+/** The members are unknown while an entry is being applied, such as the count of the subscribers that a deletion has just closed. */
+const MEMBER_LOOKUPS_MAX = 5
 
 // Determines whether this node can use its own state to decide which keys are valid. It can do so for a while after passing a read
 // barrier, because its state then contains all deletions acknowledged before the barrier started. Later deletions are acknowledged with a
@@ -140,10 +143,13 @@ export class Revocations {
   /** Whether all members have applied the deletion. False if this node cannot know which nodes might accept keys. */
   async #isConfirmed(committedMs: number): Promise<boolean> {
     const { channel } = this.#deps.replicator
-    // After this, the node knows all nodes that were members when the deletion was committed.
-    if (!(await this.#catchUp('waiting for the leases to end instead of asking the members about a deletion')))
-      return false
-    const members = channel.appliedMembers
+    let members: AppliedMembers | undefined
+    for (let count = 0; members === undefined && count < MEMBER_LOOKUPS_MAX; count += 1) {
+      // After this, the node knows all nodes that were members when the deletion was committed.
+      if (!(await this.#catchUp('waiting for the leases to end instead of asking the members about a deletion')))
+        return false
+      members = channel.appliedMembers
+    }
     // A recently removed member may still have a lease and cannot be asked.
     if (members === undefined || members.noneRemovedSinceMs > committedMs - REVOCATION_WAIT_MS) return false
     const confirmations = members.others.map(async ({ address, memberId }) => {

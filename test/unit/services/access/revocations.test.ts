@@ -94,6 +94,15 @@ test('a member that does not respond only delays it until no lease can be valid 
   expect(await deletion.isSettled()).toBe(true)
 })
 
+test('the members are still asked if this node was applying an entry when it first looked them up', async () => {
+  const peers = new Peers()
+  const states = [undefined, peers.applied]
+  peers.barrier = async () => void (peers.applied = states.shift())
+  const deletion = await peers.settle()
+  for (const { memberId } of OTHERS) peers.answer(memberId)
+  expect(await deletion.isSettled()).toBe(true)
+})
+
 test('another incarnation at the address of a member cannot confirm it', async () => {
   const peers = new Peers()
   const deletion = await peers.settle()
