@@ -4,13 +4,13 @@
 //   node examples/fleet/backend.ts disconnect m1
 //   node examples/fleet/backend.ts online m1 m2
 //   node examples/fleet/backend.ts revoke m1
-import { ClientError, connect } from 'insi-client'
+import { connect } from 'insi-client'
 
 const { INSI_URL = 'http://localhost:8080', INSI_API_KEY = '' } = process.env
 const insi = connect(INSI_URL.split(','), INSI_API_KEY)
 
 const actions: Record<string, (meter: string) => Promise<void>> = {
-  /** Skips a meter that has an API key, so you can repeat it. If that API key is lost, revoke the meter first. */
+  /** Refuses a meter that has an API key. If you do not have that key, for example after an interruption, revoke the meter first. */
   async provision(meter) {
     const allow = [
       // It cannot read, change or delete a reading, not even its own.
@@ -18,12 +18,8 @@ const actions: Record<string, (meter: string) => Promise<void>> = {
       { permissions: ['subscribe'], topics: [`commands.${meter}`] },
       { permissions: ['publish'], topics: [`acks.${meter}`], maxValueBytes: 256 },
     ] as const
-    try {
-      const { key } = await insi.keys.create(`meter ${meter}`, { allow, requestsPerSecond: 20 }, { ifAbsent: true })
-      console.log(meter, key)
-    } catch (error) {
-      if (!(error instanceof ClientError && error.code === 'KEY_NAME_TAKEN')) throw error
-    }
+    const { key } = await insi.keys.create(`meter ${meter}`, { allow, requestsPerSecond: 20 }, { ifAbsent: true })
+    console.log(meter, key)
   },
 
   async readings(meter) {
@@ -56,9 +52,9 @@ if (action === undefined) throw new Error(`Choose one of: ${Object.keys(actions)
 // With `*` or `:` in its name, a meter would get the rights of others.
 if (!meters.every((meter) => /^[\w-]+$/.test(meter))) throw new Error('A name can have letters, digits, - and _')
 // After an error, the other calls still finish, so that every new API key is printed.
-for (const result of await Promise.allSettled(meters.map(action))) {
+for (const [at, result] of (await Promise.allSettled(meters.map(action))).entries()) {
   if (result.status === 'fulfilled') continue
-  console.error(String(result.reason))
+  console.error(meters[at], String(result.reason))
   process.exitCode = 1
 }
 insi.close()

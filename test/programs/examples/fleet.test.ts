@@ -34,7 +34,10 @@ test('a fleet works across a killed leader, and a stolen meter is locked out', a
     })
 
   const keys = Object.fromEntries((await backend('provision', 'm1', 'm2')).map((line) => line.split(' ')))
-  expect(await backend('provision', 'm1', 'm2', 'm3')).toEqual([expect.stringMatching(/^m3 insi_\S+$/)])
+  expect((await backend('provision', 'm2', 'm3')).toSorted()).toEqual([
+    expect.stringMatching(/^m2 .*this name exists/),
+    expect.stringMatching(/^m3 insi_\S+$/),
+  ])
   await using honest = start(keys.m1, 'fleet/meter.ts', 'm1')
   await using stolen = start(keys.m2, 'fleet/meter.ts', 'm2')
   await showsOnline('m1 online', 'm2 online', 'm3 offline')

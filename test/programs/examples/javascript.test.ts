@@ -238,12 +238,15 @@ test('the client example prints its list, and again after a change', async () =>
   expect(await printed).toEqual({ stdout: "[ 'Buy milk' ]\n[ 'Buy milk', 'Buy bread' ]\n", stderr: '' })
 })
 
-test('the provisioning example only prints the API keys of new devices', async () => {
-  expect((await linesOf(provisioningExample(url(), 2), 2)).stdout).toMatch(/^(meter-[01] insi_\S+\n){2}$/)
-  expect(await linesOf(provisioningExample(url(), 3))).toEqual({
-    stdout: expect.stringMatching(/^meter-2 insi_\S+\n$/),
-    stderr: '',
-  })
+test('the provisioning example saves the API keys of new devices, and reports those that it has lost', async () => {
+  const file = path.join(application, 'keys.txt')
+  const provision = (count: number) => linesOf(`${provisioningExample(url(), count)}; console.log('Done')`)
+  expect(await provision(1)).toEqual({ stdout: 'Done\n', stderr: '' })
+  expect(await provision(2)).toEqual({ stdout: 'Done\n', stderr: '' })
+  const saved = await readFile(file, 'utf8')
+  expect(saved).toMatch(/^meter-0 insi_\S+\nmeter-1 insi_\S+\n$/)
+  await writeFile(file, saved.replace(/meter-1.*\n/, ''))
+  expect((await linesOf(provisioningExample(url(), 2))).stderr).toMatch(/^meter-1 .*this name exists.*\n$/)
 })
 
 test('the worker example takes existing and new jobs', async () => {
