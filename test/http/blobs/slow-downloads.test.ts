@@ -57,8 +57,9 @@ test('a download can stall for almost 30 minutes, but not for longer', async () 
   const [whole, range, left] = [await stalled(token), await stalled(token, { Range: 'bytes=1-' }), await stalled(token)]
   clock.advance(DOWNLOAD_STALL_MS_MAX - ANSWER_TIMEOUT_MS)
   expect([whole, range, left].map(({ isCut }) => isCut())).toEqual([false, false, false])
-  expect(await ticking(buffer(whole.response))).toHaveLength(SIZE_BYTES)
-  expect(await ticking(buffer(range.response))).toHaveLength(SIZE_BYTES - 1)
+  // Together, because the clock keeps running for one that has to wait.
+  const bodies = await ticking(Promise.all([buffer(whole.response), buffer(range.response)]))
+  expect(bodies.map(({ length }) => length)).toEqual([SIZE_BYTES, SIZE_BYTES - 1])
   await untilCut(left, DOWNLOAD_STALL_MS_MAX / 10)
 })
 
