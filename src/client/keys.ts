@@ -176,7 +176,8 @@ export class Keys extends Resource {
 
   /**
    * Deletes a key, given as itself or its ID, and the replaced keys with its name and rights. With a name, deletes all keys with that name
-   * that the caller may change. Resolves when no node accepts them anymore. API_KEY_NOT_FOUND.
+   * that the caller may change. Resolves when no node accepts them anymore. API_KEY_NOT_FOUND, and INVALID_TARGET_KEY for an unknown
+   * name.
    */
   async delete(key: string, options: CallOptions = {}): Promise<void> {
     await this.http.ask(TENANT_KEYS.delete, { key }, options)

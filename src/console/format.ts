@@ -134,6 +134,7 @@ export function errorNotice(error: unknown): string {
 
 /** Those whose label is not their name with spaces. */
 const FIELD_LABELS: Readonly<Record<string, string>> = {
+  api_keys: 'API keys',
   ttl_ms: 'Expires in',
   key_name: 'Name',
   new_value: 'Value',

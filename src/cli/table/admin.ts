@@ -22,7 +22,7 @@ const LIMIT_FLAGS = [
   limitFlag('--mem <size>', 'Maximum size of cache keys and values.'),
   limitFlag('--events <n>', 'Maximum events per 24 hours.'),
   limitFlag('--subs <n>', 'Maximum open subscriptions across all nodes.'),
-  limitFlag('--api-keys <n>', 'Maximum number of API keys.'),
+  limitFlag('--api-keys <n>', 'Maximum number of API keys, up to 100000.'),
   limitFlag('--rps-data <n>', 'Maximum requests per second for values and cache.'),
   limitFlag('--rps-event <n>', 'Maximum requests per second for events.'),
 ]
@@ -265,7 +265,7 @@ export const KEY_COMMANDS = commandsOf('key', {
       ),
       flag('--prefixes <prefix>', 'Allow only keys that start with this. Repeat the flag for several.', LIST),
       flag('--topics <pattern>', 'Allow only this topic or pattern. Repeat the flag for several.', LIST),
-      flag('--max-value <size>', 'Allow only values, stream entries and events up to this size, such as 1KiB.'),
+      flag('--max-value <size>', 'Allow only values, stream entries, events and files up to this size, such as 1KiB.'),
       flag('--max-upload <size>', 'Allow only uploads up to this size, such as 5MB.'),
       flag('--upload-types <list>', 'Allow only uploads of these types, such as image/*, separated by commas.', LIST),
       flag('--rules <json>', 'Instead of the flags above: a list of rules, as in `allow` of keys/create.', LIST),
