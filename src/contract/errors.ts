@@ -203,7 +203,7 @@ export const ERRORS = {
   ALIAS_OF_ROOT: entry(400, 'Cannot set alias for root key', 'Use a tenant key.'),
   ALIAS_OF_ALIAS: entry(400, 'Cannot create an alias from an alias key', 'Use the parent key.'),
   ALIAS_LIMIT_REACHED: entry(400, 'Alias limit of 16 reached', 'Delete an alias that is no longer used.'),
-  KEY_LIMIT_REACHED: entry(400, 'Limit on API keys reached', 'Delete keys that are no longer used.'),
+  KEY_LIMIT_REACHED: entry(400, 'Limit on API keys reached', 'Delete API keys that are no longer used.'),
   KEY_NAME_TAKEN: entry(409, 'An API key with this name exists', 'Use that key, rotate it, or choose another name.'),
   ALIAS_DELETE_BY_ALIAS: entry(
     403,
