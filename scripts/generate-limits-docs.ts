@@ -40,6 +40,7 @@ const REMEDIES = {
   'more files': code('ulimit -n'),
   'more nodes': 'More nodes',
   'larger disks': 'Larger disks',
+  'confirmed upgrade': 'Confirm the upgrade',
   'another key': code('insic key add'),
   none: '–',
 }

@@ -48,6 +48,7 @@ export type Remedy =
   | 'more nodes'
   | 'larger disks'
   | 'another key'
+  | 'confirmed upgrade'
   | 'none'
 
 export interface Limit {
@@ -362,7 +363,7 @@ export const LIMITS = {
     reason: 'size',
     name: 'limit on API keys until an upgrade from 0.8.0 is confirmed',
     size: () => count(KEYS_BEFORE_QUOTA_MAX),
-    remedy: 'none',
+    remedy: 'confirmed upgrade',
     effect: '`KEY_LIMIT_REACHED`. It also counts replaced keys',
     isCauseOf: error('KEY_LIMIT_REACHED'),
   },

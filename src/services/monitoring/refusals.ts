@@ -223,6 +223,7 @@ export class Refusals {
     if (remedy === 'more files') return 'To raise it, let the node open more files (`ulimit -n`).'
     if (remedy === 'more nodes') return 'Spread the clients over more nodes.'
     if (remedy === 'another key') return 'To raise it, create a key with a higher limit: `insic key add`.'
+    if (remedy === 'confirmed upgrade') return 'To raise it, confirm the upgrade (docs/UPGRADING.md).'
     if (remedy === 'larger disks')
       return isInKubernetes ? 'To raise it, run `k8s/grow-disks.sh`.' : 'Enlarge the disks.'
     if (remedy === 'more memory') {

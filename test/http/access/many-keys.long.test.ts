@@ -111,7 +111,7 @@ test('until the upgrade is confirmed, the old limit holds, and only what names t
   for (const refused of [await setQuota(5), await create('m1', { if_absent: true })])
     expect(refused).toMatchObject({ error_type: 'UPGRADE_PENDING' })
   const names = await fill(KEYS_BEFORE_QUOTA_MAX)
-  expect(await create('m1')).toMatchObject({ hint: expect.stringMatching(/upgrade.*\(1,000\)/) })
+  expect(await create('m1')).toMatchObject({ hint: expect.stringMatching(/upgrade.*\(1,000\).*confirm the upgrade/) })
   expect((await pages({})).map(({ length }) => length)).toEqual([KEYS_BEFORE_QUOTA_MAX + 1])
   expect(await rotateAll(1_000)).toMatchObject({ error_type: 'KEY_LIMIT_REACHED' })
   expect((await rotateAll(0)).other_keys.map(({ name }) => name).sort()).toEqual(names)
