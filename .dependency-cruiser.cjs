@@ -57,7 +57,7 @@ const SERVICE_FOLDERS = [
   'backup',
 ]
 
-const STREAM_FOLDERS = ['events', 'changes']
+const STREAM_FOLDERS = ['key-streams.ts', 'events', 'changes']
 
 const oneWay = (room, folders) =>
   folders.map((folder, at) => ({

@@ -6,7 +6,6 @@ import type { ParsedVariant } from '../../contract/parsed-input.ts'
 import type { OPERATIONS } from '../../contract/transaction-routes.ts'
 import type { OperationCommand, ReceiptCommand, Space } from '../../state/commands/commands.ts'
 import type { Copy, Patch, Put, Update } from '../../state/commands/update-codec.ts'
-import { requireSize } from '../access/value-sizes.ts'
 import type { Caller } from './caller.ts'
 
 export type ParsedOperation = ParsedVariant<typeof OPERATIONS>
@@ -48,6 +47,7 @@ const keptTtlOf = ({ keepTtl }: RequestOf<'set' | 'cas'>) => (keepTtl ? ({ keeps
 export function createCommandOf(
   clock: Clock,
   { evict, retainMs, retainSizeBytes, standardTtlMs }: OperationOptions,
+  requireSize: (caller: Caller, operation: StoreOperation) => void,
 ): TranslateOperation {
   return (caller, operation) => {
     requireSize(caller, operation)

@@ -43,7 +43,7 @@ import {
 } from '../meta-records.ts'
 import type { AppliedPoint } from '../meta-records.ts'
 import { ContentAudit, addToSum, markerChecksum } from '../state-hash.ts'
-import { ownerIdOf } from '../tables/key-index.ts'
+import { ownerIdOf } from '../tables/key-record.ts'
 import { LockTable } from '../tables/lock-table.ts'
 import { ResultMemoryTable, sizeOfResult } from '../tables/result-table.ts'
 import type { RowTable } from '../tables/row-table.ts'

@@ -1,20 +1,8 @@
 // Counts and finds the API keys of each tenant, without visiting those that are not asked for. None of this is stored.
-import { expiryOf } from '../../base/expiry.ts'
 import type { TenantId } from '../commands/commands.ts'
+import { isReplaced, ownerIdOf } from './key-record.ts'
+import type { KeyKind, KeyRecord, Owned } from './key-record.ts'
 import { SortedView, StagedMap, compareTexts } from './staged-map.ts'
-import type { KeyKind, KeyRecord } from './tenant-table.ts'
-
-/** The only trace of a rotation is that the key ends early. */
-export const isReplaced = ({ createdAtMs, expiresAtMs, ttlMs }: KeyRecord): boolean =>
-  expiresAtMs !== expiryOf(ttlMs, createdAtMs)
-
-export interface Owned {
-  readonly tenantId: TenantId
-  readonly ownerId?: TenantId | undefined
-}
-
-/** What a tenant and its keys have in common. A restore in place changes the tenant's ID, but not this one. */
-export const ownerIdOf = ({ ownerId, tenantId }: Owned): TenantId => ownerId ?? tenantId
 
 /** Both include expired keys until they are deleted. */
 export interface KeyCounts {

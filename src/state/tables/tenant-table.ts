@@ -1,7 +1,7 @@
 // Tenants and their keys, in memory and as records.
 import { must } from '../../base/assert.ts'
 import { added, boolean, choice, struct } from '../../base/binary-fields.ts'
-import type { Field, ValueOf } from '../../base/binary-fields.ts'
+import type { ValueOf } from '../../base/binary-fields.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { kept } from '../../base/kept-bytes.ts'
 import type { Rule } from '../../contract/grant.ts'
@@ -10,19 +10,19 @@ import { authKey, tenantIdOfKey, tenantKey } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import { ROOT_TENANT_ID } from '../commands/commands.ts'
 import type { TenantId } from '../commands/commands.ts'
-import { countedList, payloadOf, shortBytes, shortText, uint16, uint32, uint48 } from '../commands/fixed-size-fields.ts'
-import { allLimits, grantOrNull } from '../commands/tenant-codec.ts'
+import { countedList, payloadOf, shortText, uint16, uint32, uint48 } from '../commands/fixed-size-fields.ts'
+import { allLimits } from '../commands/tenant-codec.ts'
 import { DEFAULT_CACHE_BITS } from '../database-keys.ts'
 import { hasFeature } from '../formats.ts'
 import type { EntryWrites } from '../pending-writes.ts'
-import { KeyIndex, ownerIdOf } from './key-index.ts'
-import type { KeyCounts, KeySearch, Owned } from './key-index.ts'
+import { KeyIndex } from './key-index.ts'
+import type { KeyCounts, KeySearch } from './key-index.ts'
+import { keyPayload, ownerIdField, ownerIdOf } from './key-record.ts'
+import type { KeyKind, KeyRecord, Owned } from './key-record.ts'
 import { SortedView, StagedMap, TextIndex, compareTexts } from './staged-map.ts'
 
-export { isReplaced } from './key-index.ts'
-
-/** See ownerIdOf(). Absent until a tenant is restored in place in the format `commandsOf09`. */
-const ownerIdField = added(uint32 as Field<TenantId | undefined>, undefined)
+export { isReplaced, keyPayload } from './key-record.ts'
+export type { KeyKind, KeyRecord } from './key-record.ts'
 
 const tenantFields = struct({
   name: shortText,
@@ -48,32 +48,6 @@ const tenantFields = struct({
 export const tenantPayload = payloadOf('an entity record', tenantFields)
 
 export interface TenantRecord extends Omit<ValueOf<typeof tenantFields>, 'otherKeyUuids' | 'ownerId'>, Owned {}
-
-/** Unset times are 0. */
-const keyFields = struct({
-  /** The stored one can be from before a restore in place, except in the tenant's own key. The table returns the current one. */
-  tenantId: uint32,
-  /** `tenant`: the tenant's own key, one that it has replaced, or a chosen key. `alias`: may do the same, except manage keys. `key`: has a grant. */
-  kind: choice(['entity', 'alias', 'key']),
-  tokenDigest: shortBytes,
-  name: shortText,
-  /** Null for all kinds but `key`. */
-  grant: grantOrNull,
-  createdAtMs: uint48,
-  /** Rounded down to a multiple of KEY_USE_RESOLUTION_MS. */
-  lastUsedAtMs: uint48,
-  expiresAtMs: uint48,
-  /** The key's original TTL. 0 means no expiration. A replacement gets the same TTL. */
-  ttlMs: uint48,
-  ownerId: ownerIdField,
-})
-export const keyPayload = payloadOf('a key record', keyFields)
-
-/** A key that can authenticate. */
-export interface KeyRecord extends Omit<ValueOf<typeof keyFields>, 'ownerId'>, Owned {
-  readonly keyUuid: string
-}
-export type KeyKind = KeyRecord['kind']
 
 // Keys of the kind `tenant` have no name, or one of these. They are stored, so they must not change.
 /** The own key of a declared tenant. */
