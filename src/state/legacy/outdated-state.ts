@@ -15,8 +15,8 @@ import { keyPayload, tenantPayload } from '../tables/tenant-table.ts'
 /** Position and size of blobRecordBytes in the payload of a usage record. */
 const BLOB_BYTES_OFFSET = 13
 const BLOB_BYTES_SIZE = 6
-/** At least as long as the fields that API keys did not have. */
-const NO_FIELDS = Buffer.alloc(64)
+/** An empty name, no grant and four times. More bytes would be read as the values of added fields. */
+const NO_FIELDS = Buffer.alloc(2 + 1 + 4 * 6)
 const EXPIRY_STORE_KEY_OFFSET = 7
 
 export class StateConversion {
