@@ -53,6 +53,9 @@ export function createApiKeys(deps: ApiKeyParts) {
     readGate.requireAccess(caller)
   }
 
+  const isName = (reference: string): boolean =>
+    (authenticator.resolveIfKnown(reference) ?? parseKeyId(reference) ?? parseToken(reference)) === undefined
+
   return {
     /** `ttlMs` is null for a key that never expires. Rejects with MISSING_FIELD, PERMISSION_DENIED, KEY_LIMIT_REACHED or KEY_NAME_TAKEN. */
     async create(
@@ -117,6 +120,11 @@ export function createApiKeys(deps: ApiKeyParts) {
       const keyUuid = newUuid(caller, 'key', random)
       // If the request is repeated, the new key already exists, and the old one may be gone.
       const made = reader.key(keyUuid)
+      if (made === undefined && isName(tokenOrId))
+        throw insiError(
+          'INVALID_TARGET_KEY',
+          'To rotate an API key, send the key or its ID, not its name. The list of keys has the IDs',
+        )
       const old = changeable(caller, made ?? authenticator.resolve(tokenOrId).key, isChosen)
       if (made === undefined) {
         requireNotSuccessor(reader, caller, [old])
@@ -143,9 +151,7 @@ export function createApiKeys(deps: ApiKeyParts) {
     /** Resolves once no node accepts the key anymore. Rejects with API_KEY_NOT_FOUND, PERMISSION_DENIED or INVALID_TARGET_KEY. */
     async delete(caller: Caller, reference: string): Promise<void> {
       await begin(caller)
-      const isName =
-        (authenticator.resolveIfKnown(reference) ?? parseKeyId(reference) ?? parseToken(reference)) === undefined
-      if (isName) return deleteNamed(deps, caller, reference.trim())
+      if (isName(reference)) return deleteNamed(deps, caller, reference.trim())
       // The key is gone if the request is repeated. Any command then gets the remembered result.
       if (isRepeated(caller, reader)) return deleteKey(deps, caller, '')
       const { keyUuid } = changeable(caller, authenticator.resolve(reference).key, isCurrentChosen)

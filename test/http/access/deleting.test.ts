@@ -158,6 +158,11 @@ test('an unknown name is refused', async () => {
   await expect(insi.keys.delete('nosuch')).rejects.toThrow('No API key has this name')
 })
 
+test('a rotation says that it does not take a name', async () => {
+  await insi.keys.create('m1', RIGHTS)
+  await expect(insi.keys.rotate('m1')).rejects.toThrow('not its name')
+})
+
 describe('deleting a tenant', () => {
   const admin = (path: string, body: object) =>
     node.call('private', `/db/api/v1/admin/${path}`, { token: ROOT_KEY, body })
