@@ -94,7 +94,7 @@ export const ERRORS = {
   REPLY_NOT_REMEMBERED: entry(
     410,
     'An earlier request with this Idempotency-Key has run, but its reply was too large to remember',
-    'Do not send the command again with a new key. Read what it has changed.',
+    'Do not send the request again with a new key. Read what it has changed.',
   ),
   IDEMPOTENCY_KEY_REUSED: entry(
     422,

@@ -74,7 +74,7 @@ export const TRANSACTIONS = {
     ],
     output: object({ results: listOf(OPERATION_RESULT) }),
     // A batch that only reads can fail like any other read.
-    errors: ['READ_TIMEOUT', 'NODE_QUARANTINED'],
+    errors: ['READ_TIMEOUT', 'NODE_QUARANTINED', 'REPLY_NOT_REMEMBERED'],
     meaning:
       'Runs operations in order in a single commit. They are independent: if one fails, the others still take effect. A batch of only ' +
       '`get` operations writes nothing, and reads all keys at the same revision. The cache has its own revisions.',
@@ -112,6 +112,7 @@ export const TRANSACTIONS = {
       'DISK_LIMIT_EXCEEDED',
       'MEMORY_LIMIT_EXCEEDED',
       'EVENTS_LIMIT_EXCEEDED',
+      'REPLY_NOT_REMEMBERED',
     ],
     meaning:
       'Evaluates the comparisons, then runs one of the two lists of operations atomically. If an operation fails, nothing is changed. The ' +

@@ -1,4 +1,7 @@
 // The Idempotency-Key header: every write can be repeated without being applied twice.
+import { systemClock } from '../../src/base/clock.ts'
+import { connect } from '../../src/client/client.ts'
+import { FetchTransport } from '../../src/client/transport/fetch-transport.ts'
 import { IDEMPOTENCY_WINDOW_MS } from '../../src/contract/limits.ts'
 import { insiError } from '../../src/contract/errors.ts'
 import { takesIdempotencyKey } from '../../src/contract/route.ts'
@@ -211,4 +214,30 @@ test('every write accepts the header or says that it cannot', async () => {
     'cluster.makeWay',
     'cluster.replace',
   ])
+})
+
+describe.each([
+  ['value', 'value'],
+  ['cache', 'cache'],
+  ['value', 'cache'],
+  ['cache', 'value'],
+] as const)('a write to the %s space that returns too much of the %s space to be remembered', (space, large) => {
+  test.each(['batch', 'txn'])('is applied once if a proxy repeats the %s of the client', async (route) => {
+    const direct = new FetchTransport(systemClock)
+    const exchange: typeof direct.exchange = (request) => direct.exchange(request).then(() => direct.exchange(request))
+    const transport = { exchange, close: () => direct.close() }
+    const proxied = connect(`http://127.0.0.1:${node.port('public')}`, tenant, { transport })
+    const key = `${route} ${space} ${large}`
+    await write('batch', { operations: [{ op: 'set', space: large, key: 'large', value: 'x'.repeat(70_000) }] })
+    const then = [
+      { op: 'bump', space, key, value: 1 },
+      { op: 'get', space: large, key: 'large' },
+    ] as const
+    const error = await (
+      route === 'batch' ? proxied.transactions.batch(then) : proxied.transactions.txn({ then })
+    ).catch((one: unknown) => one)
+    proxied.close()
+    expect((await write(space === 'cache' ? 'cache/get' : 'get', { key })).json()).toMatchObject({ data: '1' })
+    expect(error).toMatchObject({ code: 'REPLY_NOT_REMEMBERED' })
+  })
 })

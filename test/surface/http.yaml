@@ -1205,6 +1205,7 @@ routes:
     errors:
       - READ_TIMEOUT
       - NODE_QUARANTINED
+      - REPLY_NOT_REMEMBERED
   txn:
     path: /db/api/v1/txn
     methods:
@@ -1561,6 +1562,7 @@ routes:
       - DISK_LIMIT_EXCEEDED
       - MEMORY_LIMIT_EXCEEDED
       - EVENTS_LIMIT_EXCEEDED
+      - REPLY_NOT_REMEMBERED
   export:
     path: /db/api/v1/export
     methods:

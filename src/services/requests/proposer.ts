@@ -183,6 +183,7 @@ export class Proposer {
 /** Converts a rejection to an error. If the tenant does not exist, it must have been deleted since the caller was authenticated. */
 export function rejectionError(code: RejectionCode, details?: Readonly<Record<string, number>>): Error {
   if (code === 'ENTITY_NOT_FOUND') return insiError('AUTHENTICATION_FAILED', KEY_DELETED)
+  if (code === 'IDEMPOTENCY_KEY_EXPIRED' && details?.['applied'] === 1) return insiError('REPLY_NOT_REMEMBERED')
   return insiError(code, undefined, details)
 }
 

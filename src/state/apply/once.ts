@@ -22,6 +22,9 @@ import type { EntryContext } from './entry-context.ts'
 /** A result that copies more than this from stored values is not remembered, because that would make a small request expensive. */
 export const IDEMPOTENCY_COPIED_BYTES_MAX = 64 * 1024
 
+/** The answer to a retry if the result was too large. It is stored without the detail. */
+const ONLY_APPLIED = rejected('IDEMPOTENCY_KEY_EXPIRED', { applied: 1 })
+
 /** More than one, so that a backlog shrinks with every request. */
 const FORGOTTEN_PER_REQUEST = 4
 
@@ -40,8 +43,8 @@ export function applyOnce(
   const key = resultKey(tenantId, idempotencyKey)
   const known = recall(tx, key)
   if (known !== undefined) {
-    const isSame = Buffer.compare(known.fingerprint, fingerprint) === 0
-    return isSame ? known.result : rejected('IDEMPOTENCY_KEY_REUSED')
+    if (Buffer.compare(known.fingerprint, fingerprint) !== 0) return rejected('IDEMPOTENCY_KEY_REUSED')
+    return !known.result.ok && known.result.code === 'IDEMPOTENCY_KEY_EXPIRED' ? ONLY_APPLIED : known.result
   }
   const { resultMemory } = tx.tables
   const refusal = refusalOfNewKey(key, tx.timeMs, resultMemory.get(tenantId), resultMemory.tenantBytesMax)

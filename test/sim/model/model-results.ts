@@ -24,7 +24,9 @@ export class ModelResults {
     const fingerprint = Buffer.from(command.fingerprint).toString('hex')
     const known = this.all.get(key)
     if (known !== undefined) {
-      return known.fingerprint === fingerprint ? known.result : rejection('IDEMPOTENCY_KEY_REUSED')
+      if (known.fingerprint !== fingerprint) return rejection('IDEMPOTENCY_KEY_REUSED')
+      const { result } = known
+      return !result.ok && result.code === 'IDEMPOTENCY_KEY_EXPIRED' ? { ...result, details: { applied: 1 } } : result
     }
     const refusal = this.#refusalOf(key, timeMs)
     if (refusal !== null) return refusal

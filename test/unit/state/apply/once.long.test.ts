@@ -124,7 +124,7 @@ test('a result that copies large values is not remembered, but its request is st
   expect(await state.apply(within)).toMatchObject({ ok: true, succeeded: true })
   const beyond = { ...read('large', 'small'), idempotencyKey: once(del('k'), { name: 'beyond' }).idempotencyKey }
   expect(await state.apply(beyond)).toMatchObject({ ok: true, succeeded: true })
-  expect(await state.apply(beyond)).toEqual(EXPIRED)
+  expect(await state.apply(beyond)).toEqual({ ...EXPIRED, details: { applied: 1 } })
   expect(state.value('n')).toBe('2')
   const stored = (await contentOf(state.stores.current())).filter(({ key }) => key[0] === PREFIXES.result)
   expect(stored.filter(({ value }) => value.length > IDEMPOTENCY_COPIED_BYTES_MAX)).toHaveLength(1)

@@ -419,7 +419,7 @@ describe('guarded', () => {
     await state.apply(set('k', 'x'.repeat(100_000)))
     const request = once(guarded([], [get('k')]))
     expect(await state.apply(request)).toMatchObject({ succeeded: true })
-    expect(await state.apply(request)).toEqual({ ok: false, code: 'IDEMPOTENCY_KEY_EXPIRED' })
+    expect(await state.apply(request)).toEqual({ ok: false, code: 'IDEMPOTENCY_KEY_EXPIRED', details: { applied: 1 } })
   })
 })
 
