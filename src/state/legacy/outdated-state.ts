@@ -51,7 +51,8 @@ export class StateConversion {
       case PREFIXES.apiKey:
         return withPayload(key, value, (payload) => {
           const apiKey = keyPayload.decode(Buffer.concat([payload, NO_FIELDS]))
-          return keyPayload.encode({ ...apiKey, createdAtMs: this.#createdAtMs.get(apiKey.tenantId) ?? 0 })
+          const createdAtMs = this.#createdAtMs.get(apiKey.tenantId) ?? 0
+          return keyPayload.encode({ ...apiKey, createdAtMs, ownerId: undefined })
         })
       case PREFIXES.usage:
         return withPayload(key, value, (payload) =>
