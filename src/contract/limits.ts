@@ -140,6 +140,8 @@ export const READ_BYTES_PER_REQUEST_MAX = 4 * 1024 * 1024
  */
 export const IDEMPOTENCY_WINDOW_MS = 2 * 60 * 1000
 export const IDEMPOTENCY_AHEAD_MS_MAX = 60 * 1000
+/** A result that copies more than this from stored values is not remembered, because that would make a small request expensive. */
+export const IDEMPOTENCY_COPIED_BYTES_MAX = 64 * 1024
 
 /** Longest TTL: a thousand years. */
 export const TTL_MS_MAX = 1_000 * 365 * 24 * 60 * 60 * 1000

@@ -9,6 +9,7 @@
 // Results are sorted by the creation time of their key. The oldest are forgotten first, when their window is over or when a tenant has too
 // many.
 import { must } from '../../base/assert.ts'
+import { IDEMPOTENCY_COPIED_BYTES_MAX } from '../../contract/limits.ts'
 import { createdAtMsOfResult, resultKey, tenantIdOfKey } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import { FINGERPRINT_BYTES } from '../commands/command-codec.ts'
@@ -18,9 +19,6 @@ import type { CommandResult, OnceCommand, ReceiptCommand, TenantId } from '../co
 import { RESULT_EXPIRY, refusalOfNewKey, rememberedPayload, sizeOfResult } from '../tables/result-table.ts'
 import type { RememberedResult } from '../tables/result-table.ts'
 import type { EntryContext } from './entry-context.ts'
-
-/** A result that copies more than this from stored values is not remembered, because that would make a small request expensive. */
-export const IDEMPOTENCY_COPIED_BYTES_MAX = 64 * 1024
 
 /** The answer to a retry if the result was too large. It is stored without the detail. */
 const ONLY_APPLIED = rejected('IDEMPOTENCY_KEY_EXPIRED', { applied: 1 })

@@ -1,7 +1,10 @@
 // Requests with an idempotency key: applied once, remembered for a limited time, and never applied again after that.
-import { IDEMPOTENCY_AHEAD_MS_MAX, IDEMPOTENCY_WINDOW_MS } from '../../../../src/contract/limits.ts'
+import {
+  IDEMPOTENCY_AHEAD_MS_MAX,
+  IDEMPOTENCY_COPIED_BYTES_MAX,
+  IDEMPOTENCY_WINDOW_MS,
+} from '../../../../src/contract/limits.ts'
 import { IDEMPOTENCY_RESULTS_BYTES_MAX } from '../../../../src/state/tables/result-table.ts'
-import { IDEMPOTENCY_COPIED_BYTES_MAX } from '../../../../src/state/apply/once.ts'
 import { addsData } from '../../../../src/state/commands/command-needs.ts'
 import type { DirectCommand } from '../../../../src/state/commands/commands.ts'
 import { salvageState } from '../../../../src/state/salvage/salvage.ts'
