@@ -28,7 +28,6 @@ const COUNTER_LABELS: Labels = [
   ['bytes_in_memory', 'Bytes in Memory:'],
   ['events_emitted', 'Events Emitted:'],
   ['subscribers', 'Subscribers:'],
-  ['api_keys', 'API Keys:'],
 ]
 const TERMINAL_LABELS: Labels = [
   ['bytes_on_disk', 'Disk:'],
@@ -181,7 +180,6 @@ const LABELS: Labels = [
   ['subscribers', 'Subscribers:'],
   ['rate_per_second_data_limit', 'RPS Data Limit:'],
   ['rate_per_second_event_limit', 'RPS Event Limit:'],
-  ['api_keys', 'API Keys:'],
 ]
 
 const FLAG_MEMBERS: Readonly<Record<string, keyof Limits>> = {
@@ -208,6 +206,9 @@ export async function showLimits(context: CommandContext): Promise<void> {
   const client = new LimitsClient(context.http())
   const found = key === undefined ? await client.own() : await client.of(key)
   context.result(limitLines(found, key), USAGE_AND_LIMITS.toWire(found))
+  // Scripts read the lines above, so a new one could break them.
+  const [used, quota] = [found.usage.apiKeys, found.limits.apiKeys]
+  if (used !== undefined && quota !== null) context.inform('API keys', { used, quota })
 }
 
 export async function setLimits(context: CommandContext): Promise<void> {

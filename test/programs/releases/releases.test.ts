@@ -88,12 +88,6 @@ function expectToCompile(checkout: string, ...files: string[]): void {
   })
 }
 
-test('the limits of a tenant end with its quota of API keys, and so does its usage', () => {
-  expect(today.pipe.find(({ line }) => line === 'api limits')?.stdout).toMatch(
-    /^ {2}API Keys: {10}10000\n\nCurrent Usage.*^ {2}API Keys: {10}0\n$/ms,
-  )
-})
-
 test('the methods of arrays compile on each kind of list that a live view yields', async () => {
   const commands = ['LRANGE', 'MGET', 'SMISMEMBER', 'XRANGE', 'XREVRANGE', 'ZMSCORE', 'ZRANGE'].map(
     (name) => `'${name}'`,
@@ -160,6 +154,5 @@ async function expectSame(released: Insic, current: Outputs): Promise<void> {
   expect(before.map(({ code, line }) => [line, code])).toEqual(
     SCRIPT.map((line) => [line, FAILING.includes(line) ? 1 : 0]),
   )
-  // Scripts find a quota by its label, so a new one gets its own line.
-  expect(current.map((one) => ({ ...one, stdout: one.stdout.replaceAll(/^ {2}API Keys:.*\n/gm, '') }))).toEqual(before)
+  expect(current).toEqual(before)
 }
