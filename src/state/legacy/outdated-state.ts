@@ -51,8 +51,7 @@ export class StateConversion {
       case PREFIXES.apiKey:
         return withPayload(key, value, (payload) => {
           const apiKey = keyPayload.decode(Buffer.concat([payload, NO_FIELDS]))
-          const createdAtMs = this.#createdAtMs.get(apiKey.tenantId) ?? 0
-          return keyPayload.encode({ ...apiKey, createdAtMs, ownerId: undefined })
+          return keyPayload.encode({ ...apiKey, createdAtMs: this.#createdAtMs.get(apiKey.tenantId) ?? 0 })
         })
       case PREFIXES.usage:
         return withPayload(key, value, (payload) =>
