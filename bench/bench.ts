@@ -16,6 +16,8 @@ import { measureEvents } from './events.ts'
 import { measureFailover } from './failover.ts'
 import { measureIdle } from './idle.ts'
 import { measureLarge } from './large/large.ts'
+import { measureLeaderTime } from './leader-time.ts'
+import { measureMixed } from './mixed/mixed.ts'
 import { measureMemory } from './memory.ts'
 import { measureNoisy } from './noisy/noisy.ts'
 import { measureRecovery } from './recovery/recovery.ts'
@@ -37,6 +39,9 @@ To measure something else instead:
   --quick          with --compare, fewer and shorter rounds: about ten minutes
   --distance       latency and BullMQ across simulated zones, regions and disks, compared with etcd and Valkey. Needs Linux and cc.
                    Takes --only, --runs and --warm-up. With --compare COMMIT, also measures that commit
+  --mixed          sessions, counters, transactions, scripts and a queue on one shared connection with slow syncs, compared with
+                   Valkey. Also pairs of loads that should cost the same. Needs Linux and cc. Takes --runs and --only 'TEXT|TEXT'
+  --leader         the leader's processor time for each operation, compared with Valkey and etcd. Needs Linux and Go. Takes --runs
   --clients        10,000 clients on one node: memory for each, latency of another tenant, and their return after the leader is killed.
                    Needs Linux, and ulimit -n 20000. With --only TEXT, only the rows that contain TEXT
   --http           throughput and latency of HTTP on one node and three, compared with a bare server and etcd's gateway
@@ -55,7 +60,7 @@ To measure something else instead:
                    the names
   --series         with --recovery, also print the counts of each second
   --no-peers       with --recovery, leave out etcd and Valkey
-  --checkout DIR   with --recovery or --idle, run the nodes from another checkout, which has its dependencies
+  --checkout DIR   with --recovery, --mixed or --idle, run the nodes from another checkout, which has its dependencies
   --slow-node      latency on the healthy nodes while one has a slow disk, network or processor, compared with etcd. Also the
                    harmless cases, in which the leader must stay and no node may be blamed. Needs Linux and cc. Takes
                    --only 'TEXT|TEXT', and --quick for about 30 s a row instead of 50
@@ -105,6 +110,8 @@ const options = parseCommandLine(
     distance: { type: 'boolean', default: false },
     http: { type: 'boolean', default: false },
     idle: { type: 'boolean', default: false },
+    leader: { type: 'boolean', default: false },
+    mixed: { type: 'boolean', default: false },
     memory: { type: 'boolean', default: false },
     large: { type: 'boolean', default: false },
     sizes: { type: 'string', default: '1,10' },
@@ -157,6 +164,8 @@ async function main(): Promise<void> {
   if (options['slow-node'])
     return measureSlowNode({ isQuick: options.quick, nodeCounts: nodeCounts(), only: options.only })
   if (options.distance) return measureDistance({ commit: options.compare, only: options.only, runCount, warmUpSeconds })
+  if (options.mixed) return measureMixed({ checkout: options.checkout, only: options.only, runCount })
+  if (options.leader) return measureLeaderTime(runCount)
   if (options.noisy) return measureNoisy({ commit: options.compare, only: options.only, seconds })
   if (options.compare !== undefined)
     return compareWith(options.compare, { isQuick: options.quick, connections: connectionCount, only: options.only })

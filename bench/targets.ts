@@ -50,8 +50,8 @@ export interface Surroundings {
 
 export const LOOPBACK: Surroundings = { launcher: () => [], routeTo: async (port) => port }
 
-/** Processor time that a process has used. */
-export function cpuMs(pid: number): number {
+/** Processor time that a process has used, or one of its threads. */
+export function cpuMs(pid: number | `${number}/task/${string}`): number {
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? []
   // In clock ticks of 10 ms: user and system.
   return 10 * (Number(fields[11]) + Number(fields[12]))

@@ -67,7 +67,7 @@ export async function measureDistance(settings: Settings): Promise<void> {
   }
 }
 
-function refuse(message: string): void {
+export function refuse(message: string): void {
   console.error(message)
   process.exitCode = 2
 }
@@ -85,11 +85,6 @@ async function measureAt(
   }
   const insiOf = async (checkout: string): Promise<Target> =>
     asTenant(kept(await startInsi(3, undefined, false, checkout, undefined, simulation)))
-  const onFollower = (target: Target): Target => ({
-    ...target,
-    url: target.nodes?.[1]?.url ?? '',
-    redisPort: target.followerRedisPort ?? 0,
-  })
   try {
     console.log(`\nAcross ${name}, simulated: a round trip of ${roundTripMs} ms, and ${disks}.`)
     const measuredMs = await printSimulation(simulation, folder)
@@ -141,9 +136,15 @@ async function measureAt(
   }
 }
 
+export const onFollower = (target: Target): Target => ({
+  ...target,
+  url: target.nodes?.[1]?.url ?? '',
+  redisPort: target.followerRedisPort ?? 0,
+})
+
 const isIn = ({ peers }: Row, { target, title }: Column): boolean => target.nodes !== undefined || peers.includes(title)
 
-async function withWait(valkey: Target, simulation: Simulation): Promise<Target> {
+export async function withWait(valkey: Target, simulation: Simulation): Promise<Target> {
   const [port = 0] = await freePorts(1)
   const proxy = fork(path.join(import.meta.dirname, 'waiting-proxy.ts'), [port, valkey.redisPort].map(String))
   await once(proxy, 'message')

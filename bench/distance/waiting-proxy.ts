@@ -3,6 +3,9 @@
 import { connect, createServer } from 'node:net'
 
 const WAIT = Buffer.from('*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n')
+const [MULTI, EXEC] = ['*1\r\n$5\r\nmulti\r\n', '*1\r\n$4\r\nexec\r\n']
+const isBoundary = (command: Buffer): boolean =>
+  command.length <= MULTI.length && [MULTI, EXEC].includes(String(command).toLowerCase())
 const [ownPort = 0, port = 0] = process.argv.slice(2).map(Number)
 
 /** Where the value that begins at `start` ends. Infinity if it is incomplete. */
@@ -39,7 +42,9 @@ createServer({ noDelay: true }, (client) => {
       client.write(Buffer.concat(replies.splice(0).slice(0, -1)))
       sentCount = 0
     }
-    if (sentCount > 0 || commands.length === 0) return
+    // In a transaction, WAIT would only be queued.
+    const isInTransaction = commands.findLast(isBoundary)?.length === MULTI.length
+    if (sentCount > 0 || commands.length === 0 || isInTransaction) return
     sentCount = commands.length
     server.write(Buffer.concat([...commands.splice(0), WAIT]))
   }
