@@ -134,6 +134,8 @@ export const STREAM_TIMEOUT_MS_DEFAULT = 7_000
 export const BLOB_TIMEOUT_MS_DEFAULT = 30 * 60_000
 export const CONNECT_TIMEOUT_MS_DEFAULT = 3_000
 export const TOTAL_TIMEOUT_MS_DEFAULT = 30_000
+/** @internal A larger call is sent alone, so that small ones do not wait for it. */
+export const OPERATION_CHARS_MAX = 16 * 1024
 
 export const RETRY_DEFAULT: RetryPolicy = {
   // About 11 s, so that a single node can restart unnoticed.

@@ -6,6 +6,7 @@ import { isUnsafeInteger } from './exact-json.ts'
 import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
 import type { Authorized, HttpClient } from './transport/http.ts'
+import { pipelinePartOf } from './transport/pipelines.ts'
 import { READ_COMMANDS } from './transport/read-commands.ts'
 
 /** A longer text may not fit into a request as JSON, in which a character can take six bytes. */
@@ -57,6 +58,9 @@ export async function runRedis(
   const isRead = commands.every(onlyReads)
   const isIdempotent = idempotent === true && !isRead
   const route = atomic === true || isIdempotent ? REDIS.transaction : REDIS.pipeline
+  // A call's own limit for waiting must not depend on other calls.
+  const canShare = route === REDIS.pipeline && others.timeoutMs === undefined && !('waitForReady' in others)
+  const part = canShare ? pipelinePartOf(words, db) : undefined
   const replyOf = (json: unknown): RedisReply | ClientError => {
     if (Array.isArray(json)) return json.map(replyOf) as RedisReply
     if (typeof json === 'string' && as === 'bytes') return bytesOf({ value: json })
@@ -69,7 +73,7 @@ export async function runRedis(
   const onAnswer = (request: Authorized): void => void (sent = request)
   const run = async (): Promise<(RedisReply | ClientError)[]> => {
     const replies = replyOf(
-      await http.ask(route, {}, { ...others, isIdempotent, isRead, onAnswer, body: JSON.stringify(words) }),
+      await http.ask(route, {}, { ...others, isIdempotent, isRead, onAnswer, part, body: JSON.stringify(words) }),
     ) as RedisReply[]
     const selected = db === undefined ? null : replies.shift()
     if (selected instanceof Error) throw selected

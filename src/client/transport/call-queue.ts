@@ -7,12 +7,13 @@ import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
 import { ClientError } from '../errors.ts'
 import type { ErrorFacts } from '../errors.ts'
 import { jsonOf } from '../exact-json.ts'
+import { OPERATION_CHARS_MAX } from '../options.ts'
 import type { CallOptions } from '../options.ts'
 import { Slots } from './endpoints.ts'
+import { isPipeline } from './pipelines.ts'
+import type { Pipeline } from './pipelines.ts'
 import { isNodeSpecific } from './retry.ts'
 
-/** A larger operation is sent alone, so that small ones do not wait for it. */
-const OPERATION_CHARS_MAX = 16 * 1024
 const BATCH_CHARS_MAX = 256 * 1024
 /** What the server accepts. */
 const BATCH_CALLS_MAX = 1024
@@ -41,14 +42,17 @@ const CACHE_WRITES: Route = { ...WRITES, space: 'cache' }
 const EVENT_WRITES: Route = { ...WRITES }
 const isRead = (batchRoute: Route | undefined): boolean => batchRoute?.kind === 'node'
 
-/** A call that uses a single key or topic. */
+/** A call that uses a single key or topic, or has Redis commands. */
 interface Operation {
   /** The key and its kind of data, in this order. */
-  readonly target: string
+  readonly target: string | undefined
   /** The route of the batches that the call can be part of. */
   readonly batchRoute: Route
   /** The operation in a batch, as JSON. Undefined if the call has to be sent alone. */
   readonly text: string | undefined
+  /** What it counts toward the size of a batch, if that is not the length of `text`. */
+  readonly sizeChars?: number
+  readonly commandCount?: number
 }
 
 interface Call extends Partial<Operation> {
@@ -65,6 +69,8 @@ interface Sender {
   leave(route: Route): void
   /** Sends a batch. `operations` is JSON. */
   share(route: Route, operations: string, options: CallOptions): Promise<SharedResults>
+  /** Sends the commands of these calls, and resolves with all replies. `commands` is JSON. */
+  pipe(route: Pipeline, commands: string, calls: readonly Call[], signal: AbortSignal): Promise<unknown[]>
 }
 
 interface QueuedCall extends Call {
@@ -120,9 +126,8 @@ export class CallQueue {
   readonly #queues = new Map<string | undefined, Queue>()
   /** The newest request to each route that is waiting for a connection. Further calls can join a batch. */
   readonly #open = new Map<Route | undefined, Batch>()
-  readonly #slots = new Map(
-    [READS, CACHE_READS, WRITES, CACHE_WRITES, EVENT_WRITES].map((route) => [route, new Slots(BATCHES_MAX)]),
-  )
+  /** For each route of batches. */
+  readonly #slots = new Map<Route, Slots>()
 
   constructor(sender: Sender) {
     this.#sender = sender
@@ -168,9 +173,11 @@ export class CallQueue {
         open.calls[0]?.options.timeoutMs === options.timeoutMs
       const areReads = isRead(batchRoute) && isRead(newest?.calls[0]?.batchRoute)
       if (newest !== undefined && !areReads && !(canJoin && open === newest)) break
+      if (text !== undefined && !this.#slots.has(batchRoute as Route))
+        this.#slots.set(batchRoute as Route, new Slots(BATCHES_MAX))
       const batch = canJoin ? open : this.#begin(text === undefined ? route : (batchRoute as Route))
       batch.calls.push(call)
-      batch.sizeChars += (text?.length ?? 0) + (isAmongWrites ? READ_CHARS : 0)
+      batch.sizeChars += (call.sizeChars ?? text?.length ?? 0) + (isAmongWrites ? READ_CHARS : 0)
       call.batch = queue.batch = batch
       queue.runningCount += 1
       count += 1
@@ -213,11 +220,12 @@ export class CallQueue {
     let countMax = Math.ceil(calls.length / PARTS)
     try {
       const operations = calls.map(({ text }) => text).join()
+      if (isPipeline(route)) return distribute(calls, route, await this.#sender.pipe(route, operations, calls, signal))
       rest = settle(calls, await this.#sender.share(route, operations, { ...first.options, signal }))
       // The server could not process more at once, or the rest needs requests of their own to explain what is wrong.
       countMax = Math.max(1, calls.length - rest.length)
     } catch (error) {
-      rest = calls.filter((call) => canSucceed(call.route, error))
+      rest = calls.filter((call) => canSucceed(call.route, error) || mayBeTooMuchToRead(route, error))
       if (isDiskFull(error)) {
         // A second attempt with the same calls would fail, too.
         if (rest.length === calls.length) rest = []
@@ -230,6 +238,13 @@ export class CallQueue {
       await this.#send(rest.slice(at, at + countMax), batch)
     }
   }
+}
+
+/** Gives each call the replies that it would have got alone. */
+function distribute(calls: readonly QueuedCall[], { opening }: Pipeline, replies: readonly unknown[]): void {
+  const first = replies.slice(0, opening.length)
+  let at = opening.length
+  for (const { commandCount = 0, resolve } of calls) resolve([...first, ...replies.slice(at, (at += commandCount))])
 }
 
 /** Settles the calls of a batch, except those that have to be sent again, which it returns. */
@@ -286,6 +301,12 @@ function canSucceed({ path }: Route, error: unknown): boolean {
   if (isDiskFull(error)) return /(get|delete)$/.test(path)
   const { status = 0 } = error.facts
   return status >= 400 && !isNodeSpecific(error) && !GENERAL_STATUSES.includes(status)
+}
+
+/** Replies that are too large together are an unknown outcome for a node, and an unexpected answer without a status for the client. */
+function mayBeTooMuchToRead(route: Route, error: unknown): boolean {
+  if (!isPipeline(route) || !route.onlyReads || !(error instanceof ClientError)) return false
+  return error.code === 'OUTCOME_UNKNOWN' || (error.code === 'UNEXPECTED_ANSWER' && error.facts.status === undefined)
 }
 
 /** The error for a call whose whole batch failed. */

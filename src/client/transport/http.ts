@@ -32,6 +32,7 @@ import { EndpointList, endpointUrl } from './endpoints.ts'
 import type { ParsedEndpoint } from './endpoints.ts'
 import { FetchTransport } from './fetch-transport.ts'
 import { OUTCOME_STATUSES, ServerTime, asOneWrite } from './idempotency-key.ts'
+import type { Pipeline, PipelinePart } from './pipelines.ts'
 import { buildRequest, fieldsOf } from './request.ts'
 import type { RequestFields } from './request.ts'
 import { isNodeSpecific, isTemporary, pauseBeforeRound, retryAdvice, quickRandom } from './retry.ts'
@@ -72,6 +73,7 @@ export class HttpClient {
     enter: (route) => this.#enter(route),
     leave: (route) => this.#leave(route),
     share: (route, operations, options) => this.#share(route, operations, options),
+    pipe: (route, commands, calls, signal) => this.#pipe(route, commands, calls, signal),
   })
   /** The routes whose rate limit was reached, until they can be used again. */
   readonly #pauses = new Map<Route, Promise<void>>()
@@ -136,7 +138,7 @@ export class HttpClient {
     // Local reads can be stale, but also work while writes have to wait for a leader.
     const isLocal = route.kind === 'read' && (options.consistency ?? consistency) === 'local'
     return this.#queue.add({
-      ...(batching && !isLocal ? operationOf(route, fields, options.waitForReady !== true) : {}),
+      ...(batching && !isLocal ? (options.part ?? operationOf(route, fields, options.waitForReady !== true)) : {}),
       route,
       options,
       send: (signal) => this.#ask(route, fields, { ...options, signal }, isConclusive as (output: unknown) => boolean),
@@ -151,6 +153,18 @@ export class HttpClient {
   /** Sends a batch. `operations` is JSON. */
   #share(route: Route, operations: string, options: CallOptions): Promise<SharedResults> {
     return this.#ask(route, {}, { ...options, content: `{"operations":[${operations}]}` }) as Promise<SharedResults>
+  }
+
+  /** Sends the Redis commands of several calls. `commands` is JSON. */
+  #pipe(
+    route: Pipeline,
+    commands: string,
+    calls: readonly { readonly options: SendOptions }[],
+    signal: AbortSignal,
+  ): Promise<unknown[]> {
+    const body = `[${[...route.opening.map((one) => JSON.stringify(one)), commands].join()}]`
+    const onAnswer = (request: Authorized): void => calls.forEach(({ options }) => options.onAnswer?.(request))
+    return this.#ask(route, {}, { body, isRead: route.onlyReads, onAnswer, signal }) as Promise<unknown[]>
   }
 
   async #ask(
@@ -503,6 +517,8 @@ interface SendOptions extends ReadOptions, RetryOptions {
   readonly isRead?: boolean
   /** @internal False to send no idempotency key, although the route accepts one. */
   readonly isIdempotent?: boolean
+  /** @internal The commands in `body`, if they can share a request. */
+  readonly part?: PipelinePart | undefined
   /** See Exchange. */
   readonly extendsTimeout?: boolean
   /** @internal */

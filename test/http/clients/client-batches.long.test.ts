@@ -1,11 +1,13 @@
 // Calls that are made at the same time on one client, which share requests to a real node.
+import { inspect } from 'node:util'
 import { sampled } from '../../support/run-count.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import { AdminClient } from '../../../src/client/admin-client.ts'
 import { connect } from '../../../src/client/client.ts'
 import type { InsiClient } from '../../../src/client/client.ts'
 import type { ErrorFacts } from '../../../src/client/errors.ts'
-import type { ClientOptions } from '../../../src/client/options.ts'
+import type { ApiKey, ClientOptions } from '../../../src/client/options.ts'
+import type { RedisCommand, RedisOptions } from '../../../src/client/redis.ts'
 import { NodeTransport } from '../../../src/client/transport/node-transport.ts'
 import { TransportFailure } from '../../../src/client/transport/transport.ts'
 import type { Answer, Exchange, Transport } from '../../../src/client/transport/transport.ts'
@@ -37,7 +39,7 @@ let transport: RecordingTransport
 let client: InsiClient
 const clients: InsiClient[] = []
 
-function connectWith(apiKey: string, options: Partial<ClientOptions> = {}): InsiClient {
+function connectWith(apiKey: ApiKey, options: Partial<ClientOptions> = {}): InsiClient {
   const one = connect(`http://127.0.0.1:${node.port('public')}`, apiKey, options)
   clients.push(one)
   return one
@@ -316,3 +318,130 @@ test.each(sampled([1, 2, 3, 4, 5]))(
     expect(await Promise.all(calls)).toEqual(expected)
   },
 )
+
+describe('Redis commands', () => {
+  const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at)
+  const outcomeOf = (call: Promise<unknown>): Promise<unknown> =>
+    call.catch(({ code, message }: { code: string; message: string }) => ({ code, message }))
+
+  test('writes and reads are a request each for each database, and each call gets its own replies', async () => {
+    const all = numbers(200)
+    const written = all.map((at) => client.redis(['HINCRBY', `h${at >> 1}`, 'n', at], { db: 2 + (at % 2) }))
+    expect(await Promise.all(written)).toEqual(all)
+    expect(transport.paths).toHaveLength(2)
+    const read = await Promise.all([
+      client.redis(['HGET', 'h3', 'n'], { db: 2 }),
+      client.redis(
+        [
+          ['HLEN', 'h3'],
+          ['GET', 'h3'],
+          ['HGETALL', 'h4'],
+        ],
+        { db: 2 },
+      ),
+      client.redis(['HGET', 'h3', 'n'], { db: 2, as: 'bytes' }),
+    ])
+    expect(read).toMatchObject(['6', [1, { code: 'COMMAND_FAILED' }, ['n', '8']], { 0: 0x36 }])
+    expect(transport.paths).toHaveLength(3)
+  })
+
+  test('hashes that are read as JSON share their requests', async () => {
+    await client.redis(numbers(100).map((at) => ['HSET', `h${at}`, 'n', at]))
+    transport.paths.length = 0
+    const hashes = await Promise.all(numbers(100).map((at) => client.values.json.get(`h${at}`)))
+    expect(hashes).toEqual(numbers(100).map((at) => ({ n: String(at) })))
+    expect(transport.paths).toEqual(['batch', 'pipeline'])
+  })
+
+  test('writes of one key keep their order across requests', async () => {
+    const lengths = await Promise.all(numbers(1_000).map((at) => client.redis(['RPUSH', 'list', at])))
+    expect(lengths).toEqual(numbers(1_000).map((at) => at + 1))
+    expect(transport.paths).toHaveLength(4)
+  })
+
+  test.each<[string, RedisCommand[], RedisOptions?]>([
+    ['a pop', [['RPOP', 'list']]],
+    ['SET with GET', [['SET', 'k', 'v', 'get']]],
+    ['a script', [['EVAL', 'return 1', 0]]],
+    ['a large argument', [['SET', 'k', 'v'.repeat(20_000)]]],
+    ['a transaction', [['INCR', 'n']], { atomic: true }],
+    ['an idempotency key', [['INCR', 'n']], { idempotent: true }],
+    ['its own timeout', [['INCR', 'n']], { timeoutMs: 60_000 }],
+  ])('a call with %s has its own request', async (_name, commands, options = {}) => {
+    await Promise.all(numbers(3).map(() => client.redis(commands, options)))
+    expect(transport.paths).toHaveLength(3)
+  })
+
+  test('without batching, each call has its own request', async () => {
+    const single = connectWith(key, { transport, batching: false })
+    await Promise.all(numbers(3).map(() => single.redis(['INCR', 'n'])))
+    expect(transport.paths).toHaveLength(3)
+  })
+
+  test.each<[string, RedisCommand[], RedisOptions?]>([
+    [
+      'SELECT',
+      [
+        ['SELECT', 3],
+        ['SET', 'k', 'v'],
+      ],
+    ],
+    ['a database that does not exist', [['SET', 'k', 'v']], { db: 99 }],
+    ['MULTI', [['MULTI']]],
+    ['WATCH', [['WATCH', 'k']]],
+    ['a blocking pop', [['BLPOP', 'k', 0]]],
+    ['a blocking read', [['XREAD', 'BLOCK', 0, 'STREAMS', 'k', '$']]],
+    ['too few arguments', [['HSET', 'k']]],
+    ['the wrong type', [['INCR', 'text']]],
+    ['half of an emoji', [['SET', 'k', '\ud83d']]],
+    ['a forbidden key', [['SET', 'secret', 'v']]],
+    ['a value over the quota', [['SET', 'k', 'v'.repeat(15_000)]]],
+    ['a field over the quota', [['HSET', 'kh', 'f', 'v'.repeat(15_000)]]],
+  ])('%s has the same outcome as alone, and its neighbors run once', async (_name, commands, options = {}) => {
+    await client.values.set('text', 'old')
+    await root.limits.set(key, { diskBytes: 12_000 })
+    const token = await client.keys.createToken({ permissions: ['read', 'write'], keyPrefixes: ['k', 'n', 'text'] })
+    const page = client.withKey(token)
+    const alone = await outcomeOf(page.redis(commands, options))
+    const neighbors = (first: number) =>
+      numbers(5).flatMap((at) => [page.redis(['INCR', `n${first + at}`]), page.redis(['GET', 'text'])])
+    const [before, call, after] = [neighbors(0), outcomeOf(page.redis(commands, options)), neighbors(5)]
+    expect(await Promise.all([...before, ...after])).toEqual(numbers(10).flatMap(() => [1, 'old']))
+    // The neighbors use a part of the quota.
+    const withoutNumbers = (outcome: unknown): string => inspect(outcome).replaceAll(/\d+|^ +at .*\n/gm, '')
+    expect(withoutNumbers(await call)).toBe(withoutNumbers(alone))
+    expect(await client.values.getMany(numbers(10).map((at) => `n${at}`))).toEqual(numbers(10).map(() => '1'))
+  })
+
+  test('if the response is lost, reads are repeated, and writes have an unknown outcome', async () => {
+    let lostCount = 0
+    transport.fail = () => ++lostCount <= 2
+    const writes = await Promise.all(numbers(5).map(() => outcomeOf(client.redis(['INCR', 'n']))))
+    expect(writes).toMatchObject(numbers(5).map(() => ({ code: 'OUTCOME_UNKNOWN' })))
+    expect(await Promise.all(numbers(5).map(() => client.redis(['GET', 'n'])))).toEqual(numbers(5).map(() => '5'))
+    expect(transport.paths).toHaveLength(3)
+  })
+
+  test('an aborted call is not sent, or stops waiting, and the others go on', async () => {
+    const [early, late] = [new AbortController(), new AbortController()]
+    const calls = [early, late, undefined].map((one) => client.redis(['INCR', 'n'], { signal: one?.signal }))
+    early.abort('early')
+    transport.fail = () => (late.abort('late'), false)
+    expect(await Promise.allSettled(calls)).toMatchObject([{ reason: 'early' }, { reason: 'late' }, { value: 2 }])
+  })
+
+  test('calls that were denied together run once with a new token', async () => {
+    const prefixes = ['old', 'n']
+    const page = connectWith(() =>
+      client.keys.createToken({ permissions: ['read', 'write'], keyPrefixes: prefixes.splice(0, 1) }),
+    )
+    expect(await Promise.all(['n1', 'old', 'n2'].map((name) => page.redis(['INCR', name])))).toEqual([1, 1, 1])
+  })
+
+  test('reads whose replies are too large for one response are sent again in parts', async () => {
+    const value = 'v'.repeat(900_000)
+    await client.redis(['SET', 'large', value])
+    const values = await Promise.all(numbers(40).map(() => client.redis(['GET', 'large'])))
+    expect(values.filter((one) => one === value)).toHaveLength(40)
+  })
+})
