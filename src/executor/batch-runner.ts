@@ -1,6 +1,7 @@
 // Takes one batch through its attempts, and says how it has ended for each request. An ordinary batch becomes one command: "if these keys
 // are unchanged, store these changes and these receipts". A large job locks the keys instead.
 import { assert, must } from '../base/assert.ts'
+import { InsiError } from '../base/errors.ts'
 import { kept } from '../base/kept-bytes.ts'
 import { RecentMap } from '../base/recent-map.ts'
 import { insiError } from '../contract/errors.ts'
@@ -21,12 +22,12 @@ import { outcomeFormat } from './formats.ts'
 import type { BatchLimits, Outcome } from './formats.ts'
 import { IdempotentJobs } from './idempotent-jobs.ts'
 import { poolOf } from './pending-request.ts'
-import type { Batch, JobsRequest, Pending } from './pending-request.ts'
+import type { Batch, Pending } from './pending-request.ts'
 import { nameOfRequest } from './receipts.ts'
 import type { Receipts, ReceiptsDeps } from './receipts.ts'
 import type { Ending, RequestState } from './request-state.ts'
 
-const JOBS_PER_BATCH_MAX = 512
+export const JOBS_PER_BATCH_MAX = 512
 /** Keys can also expire under a claim. */
 const ATTEMPTS_MAX = 100
 const TENANTS_MAX = 10_000
@@ -99,6 +100,8 @@ export class BatchRunner {
       isShared: batch.length - endings.size > 1,
     })
     if (error instanceof NeedsBothSpaces) return { type: 'needs-both-spaces' }
+    // The next batch leaves out the keys that are gone, so the others keep sharing a commit.
+    if (isAboutKey(error) && batch.some((one) => !endings.has(one) && this.#refusalOf(one) !== null)) return NOT_RUN
     if (error instanceof HalfApplied)
       return this.#deps.services.locks
         .untilFree(batch[0].request.tenantId, BOTH_SPACES)
@@ -118,14 +121,17 @@ export class BatchRunner {
     if (locks.isLocked(tenantId, [space])) await locks.untilFree(tenantId, [space])
     let jobCountMax = state.shares === 'nothing' ? 1 : JOBS_PER_BATCH_MAX
     for (let count = 1; count <= ATTEMPTS_MAX; count += 1) {
-      const open = this.#stillOpen(run)
+      // This node may not have applied the creation of a key yet.
+      const isKeyInDoubt = batch.some((one) => !endings.has(one) && this.#refusalOf(one) !== null)
+      if (isKeyInDoubt) await this.#deps.replicator.readBarrier()
+      const open = this.#stillOpen(run, isKeyInDoubt)
       if (open[0] === undefined) return NOT_RUN
       const isIdempotent = claim !== null && open.some(({ idempotencies }) => idempotencies !== null)
       if (state.size !== 'ordinary' && isIdempotent && first.idempotencies?.[0])
         return { type: 'refused', error: insiError('IDEMPOTENCY_KEY_UNSUPPORTED', NO_LARGE_COMMIT) }
       if (state.size !== 'ordinary')
         return state.turn === 'held' ? this.#runLarge(run) : { type: 'no-turn', isTaken: this.#isTurnTaken(first) }
-      const attempt = new Attempt(this.#deps, callerOf(first.request), claim)
+      const attempt = new Attempt(this.#deps, callerOf(open), claim)
       const idempotent = isIdempotent ? new IdempotentJobs(this.#deps, open, jobCountMax) : null
       const effects = await attempt.run(open, {
         jobCountMax: idempotent?.recalled.length ?? jobCountMax,
@@ -172,19 +178,23 @@ export class BatchRunner {
     throw insiError('OVERLOADED', `The keys have changed or expired ${ATTEMPTS_MAX} times while the script ran`)
   }
 
-  /** Ends the requests that must not run: those with an earlier attempt, and those whose token has expired while they waited. */
-  #stillOpen({ batch, claim, endings }: Run): readonly Pending[] {
-    if (claim === null) return batch
+  /** Ends the requests that must not run: those with an earlier attempt, and those whose token or API key has ended while they waited. */
+  #stillOpen({ batch, claim, endings }: Run, checksKeys: boolean): readonly Pending[] {
     const nowMs = this.#deps.services.clock.nowMs()
     return batch.filter((one) => {
       if (endings.has(one)) return false
       const isExpired = one.tokenEndsAtMs !== 0 && one.tokenEndsAtMs <= nowMs
-      const ending =
-        this.#receipts.recall(one.request) ??
-        (isExpired ? { type: 'refused', error: insiError('AUTHENTICATION_FAILED') } : null)
+      const error = isExpired ? insiError('AUTHENTICATION_FAILED') : checksKeys ? this.#refusalOf(one) : null
+      const ending = (claim && this.#receipts.recall(one.request)) ?? (error && ({ type: 'refused', error } as const))
       if (ending !== null) endings.set(one, ending)
       return ending === null
     })
+  }
+
+  /** Null unless its API key is gone, as far as this node knows. */
+  #refusalOf({ request: { keyUuid, tenantId } }: Pending): InsiError | null {
+    const { clock, readGate } = this.#deps.services
+    return keyUuid === null ? null : readGate.refusalOfKey(tenantId, keyUuid, clock.nowMs())
   }
 
   /** Runs only the first job of the request. */
@@ -201,7 +211,7 @@ export class BatchRunner {
     const outcome = await (claim === null || one.isReader
       ? attempt(null)
       : services.largeCommits.locking(
-          { caller: callerOf(request), name: nameOfRequest(request), spaces: claim.spaces, isWanted: claim.isWanted },
+          { caller: callerOf(batch), name: nameOfRequest(request), spaces: claim.spaces, isWanted: claim.isWanted },
           attempt,
         ))
     if (!Buffer.isBuffer(outcome)) return outcome
@@ -215,7 +225,7 @@ export class BatchRunner {
   async #attemptLarge(run: Run, one: Pending, lock: OpenCommit | null): Promise<Buffer | Ending> {
     const pool = run.state.size === 'huge' ? 'huge' : 'large'
     const batchLimits = this.#batchLimitsOf(run)
-    const attempt = new Attempt(this.#deps, callerOf(one.request), run.claim, lock)
+    const attempt = new Attempt(this.#deps, callerOf([one]), run.claim, lock)
     const effects = await attempt.run([one], { jobCountMax: 1, pool, batchLimits, canLock: false, time: one.time })
     run.batch[0].reports = effects.reports[0]
     if (effects.hasNoRoom && pool === 'large') return { type: 'no-room' }
@@ -245,9 +255,18 @@ const storedOf = ({ storedBytesMaxes }: Pending, jobAt: number, outcome: Buffer)
 const withChanged = (outcome: Buffer, revision: number, changed: NonNullable<Outcome['changed']> = []): Buffer =>
   changed.length === 0 ? outcome : outcomeFormat.encode({ ...outcomeFormat.decode(outcome), revision, changed })
 
-/** The sender has checked the token. Each job has its own grants. */
-function callerOf({ tenantId, keyUuid }: JobsRequest): Caller {
-  const presentedKeyUuid = keyUuid ?? ''
-  const kind = keyUuid === null ? 'root' : 'alias'
-  return { kind, tenantId, keyUuid: presentedKeyUuid, presentedKeyUuid, scope: '', grants: [], endsAtMs: null }
+const isAboutKey = (error: unknown): boolean =>
+  error instanceof InsiError && (error.code === 'AUTHENTICATION_FAILED' || error.code === 'ENTITY_RESTORED')
+
+/** Stands for the API keys of all requests. Their senders have checked the tokens, and each job has its own grants. */
+function callerOf(requests: readonly Pending[]): Caller {
+  const { tenantId } = must(requests[0], 'a batch has a request').request
+  const [first, ...otherKeyUuids] = new Set(requests.flatMap(({ request }) => request.keyUuid ?? []))
+  const kind = first === undefined ? 'root' : 'alias'
+  const keys = {
+    keyUuid: first ?? '',
+    presentedKeyUuid: first ?? '',
+    ...(otherKeyUuids.length > 0 && { otherKeyUuids }),
+  }
+  return { kind, tenantId, ...keys, scope: '', grants: [], endsAtMs: null }
 }

@@ -6,13 +6,14 @@
 //                                                       +------------------- again --------------------+
 import { must } from '../base/assert.ts'
 import { kept, keptTogether } from '../base/kept-bytes.ts'
+import { latin1Of } from '../base/latin1.ts'
 import { insiError } from '../contract/errors.ts'
 import { codeOf } from '../peers/leader-requests.ts'
 import { LoadedScripts } from '../redis/nodes/loaded-scripts.ts'
 import { Shortage } from '../redis/protocol/errors.ts'
 import { ReturningJobStreams } from './returning-job-streams.ts'
 import { MISSING_TEXT, withAllTexts } from './sending/script-texts.ts'
-import { BatchRunner } from './batch-runner.ts'
+import { BatchRunner, JOBS_PER_BATCH_MAX } from './batch-runner.ts'
 import type { RunnerDeps } from './batch-runner.ts'
 import { reportOfQueue, reportOfStopped, reportsFormat } from './command-reports.ts'
 import { SEED_COUNT, workFormat } from './formats.ts'
@@ -25,7 +26,8 @@ import { firstState, isBrief, nextStep } from './request-state.ts'
 import type { Ending, RequestState } from './request-state.ts'
 import { SignedTokenThrottle } from './signed-token-throttle.ts'
 
-const REQUESTS_PER_BATCH_MAX = 8
+/** A batch takes no more requests after this, because those that it cannot run are copied to its thread in vain. */
+const FULL_JOBS_BYTES = 4 * 1024 * 1024
 
 interface Queued {
   readonly one: Pending
@@ -142,27 +144,49 @@ export class Executor {
       if (queue === undefined) void this.#runQueue(id, [{ one, turn, leave }])
       // Other tenants may be waiting for its turn.
       else queue[turn === 'held' ? 'unshift' : 'push']({ one, turn, leave })
-      jobStreams?.onQueued()
+      jobStreams?.onQueued(one)
     })
   }
 
   async #runQueue(id: string, queue: Queued[]): Promise<void> {
-    const jobStreams = new ReturningJobStreams(this.#deps.clock, queue)
+    const jobStreams = new ReturningJobStreams(this.#deps.clock, queue, this.#sharesBatch)
     this.#queues.set(id, { queue, jobStreams })
     for (let next = queue[0]; next !== undefined;) {
       const first: Pending = next.one
-      const batch = batchOf(first, queue)
+      const { batch, isFull } = this.#batchOf(first, queue)
       const commitMs = await this.#runBatch(batch, queue)
       for (const queued of queue.splice(0)) {
         if (queued.one.state?.turn === queued.turn && !this.#throttle.isCoolingDown(queued.one)) queue.push(queued)
         else queued.leave()
       }
-      const returned = jobStreams.after(batch, commitMs)
+      const returned = jobStreams.after(batch, commitMs, isFull)
       if (returned !== undefined) await returned
       // However many tokens are waiting, an API key waits for only one of their batches.
       next = (first.isOfSignedToken ? queue.find(({ one }) => !one.isOfSignedToken) : undefined) ?? queue[0]
     }
     this.#queues.delete(id)
+  }
+
+  readonly #sharesBatch = (first: Pending, one: Pending): boolean =>
+    sharesBatchWith(first, one, this.#deps.replicator.channel.commandVersion)
+
+  /** `isFull`: a request that could have joined has to wait. */
+  #batchOf(first: Pending, queue: readonly Queued[]): { readonly batch: Batch; readonly isFull: boolean } {
+    const batch: [Pending, ...Pending[]] = [first]
+    if (queue.length === 1 || !canShare(first)) return { batch, isFull: false }
+    const jobStreamIds = new Set([latin1Of(first.request.jobStreamId)])
+    let [jobCount, sizeBytes] = [first.jobCount, first.jobs.length]
+    for (const { one } of queue) {
+      // With very many job streams, a repeated request can wait beside its first attempt. It must find the receipt of that.
+      const id = latin1Of(one.request.jobStreamId)
+      if (jobStreamIds.has(id) || !this.#sharesBatch(first, one)) continue
+      if (jobCount >= JOBS_PER_BATCH_MAX || sizeBytes >= FULL_JOBS_BYTES) return { batch, isFull: true }
+      batch.push(one)
+      jobStreamIds.add(id)
+      jobCount += one.jobCount
+      sizeBytes += one.jobs.length
+    }
+    return { batch, isFull: false }
   }
 
   /** Signed tokens pay for their time in a thread. A large job also delays its tenant while it commits. Resolves with `commitMs`. */
@@ -212,9 +236,4 @@ const wasStopped = (ending?: Ending): boolean => ending?.type === 'failed' && en
 function reportsOf({ queueRunningMs, reports = [] }: Pending): Buffer | null {
   const all = queueRunningMs > 0 ? [...reports, reportOfQueue(queueRunningMs)] : reports
   return all.length > 0 ? kept(reportsFormat.encode(all)) : null
-}
-
-function batchOf(first: Pending, queue: readonly Queued[]): Batch {
-  const others = canShare(first) ? queue.filter(({ one }) => one !== first && sharesBatchWith(first, one)) : []
-  return [first, ...others.slice(0, REQUESTS_PER_BATCH_MAX - 1).map(({ one }) => one)]
 }

@@ -1,5 +1,6 @@
 // A request to the executor that has no answer yet.
 import type { ServiceRequestOf } from '../peers/service-messages.ts'
+import { VERSION_OF_0_9 } from '../state/commands/command-codec.ts'
 import type { CommandReport } from './command-reports.ts'
 import type { Pool, SignedTokenTime, Work } from './formats.ts'
 import type { RequestState } from './request-state.ts'
@@ -33,7 +34,7 @@ export interface Pending extends Work {
   queueRunningMs: number
 }
 
-/** They are of the same tenant and API key. The state of the first one applies to all. */
+/** They are of the same tenant. The state of the first one applies to all. */
 export type Batch = readonly [Pending, ...Pending[]]
 
 /** Values and the cache do not wait for each other, and callers that may write do not wait for the others. */
@@ -42,10 +43,10 @@ export const poolOf = ({ isReader, request }: Pending): Pool => `${request.space
 /** The slow jobs of tokens each have their own time. */
 export const canShare = ({ state, time }: Pending): boolean => state?.shares === 'batch' && time?.isBrief !== false
 
-/** Whether `one` could join a batch like that of `first`. A commit is checked against one API key. */
-export const sharesBatchWith = (first: Pending, one: Pending): boolean =>
+/** Whether `one` could join a batch like that of `first`. `commandVersion` is the newest that the log takes. */
+export const sharesBatchWith = (first: Pending, one: Pending, commandVersion: number): boolean =>
   canShare(one) &&
   one.isLocal === first.isLocal &&
   one.isOfSignedToken === first.isOfSignedToken &&
   one.request.term === first.request.term &&
-  one.request.keyUuid === first.request.keyUuid
+  (one.request.keyUuid === first.request.keyUuid || commandVersion >= VERSION_OF_0_9)

@@ -105,7 +105,9 @@ function afterFailure(
   state: RequestState,
   { error, isShared }: Extract<Ending, { type: 'failed' }>,
 ): Step {
-  if (isUnavailable(error)) return { type: 'reject', error }
+  // The log refuses a commit of several API keys while it does not know the release of a member.
+  const isTooNew = isShared && error instanceof InsiError && error.code === 'UPGRADE_PENDING'
+  if (isUnavailable(error) && !isTooNew) return { type: 'reject', error }
   const isOrdinary = state.size === 'ordinary'
   if (isOrdinary && isShared) return { type: 'again', state: { ...state, shares: 'request' } }
   if (isOrdinary && state.shares !== 'nothing' && work.jobCount > 1)

@@ -4,11 +4,13 @@ import { OverlayPages } from '../../src/collections/overlay-pages.ts'
 import { Executor } from '../../src/executor/executor.ts'
 import { Tracker } from '../../src/redis/session/tracker.ts'
 import { WorkQueues } from '../../src/services/admission/work-queues.ts'
+import { Proposer } from '../../src/services/requests/proposer.ts'
 import { KeyWaiters } from '../../src/services/streams/changes/key-waiters.ts'
 import { LivePage } from '../../src/services/streams/changes/live-pages.ts'
 import { LargeCommits } from '../../src/services/values/large-commits.ts'
 import { LockTable } from '../../src/state/tables/lock-table.ts'
 import { blockingPops } from './clients/blocking-pops.ts'
+import { fleet } from './clients/fleet.ts'
 import { followers } from './clients/followers.ts'
 import { impatient } from './clients/impatient.ts'
 import { largeCommits } from './clients/large-commits.ts'
@@ -40,6 +42,18 @@ export const PLANTED_REDIS_BUGS: readonly PlantedBug[] = [
         let sequence = 2 ** 40
         return function renumber(this: Executor, request) {
           return run.call(this, { ...request, sequence: (sequence += 1) })
+        }
+      }),
+  },
+  {
+    name: 'commit names only the first API key of its batch',
+    seed: 1,
+    application: fleet,
+    symptom: /a deleted API key has written/,
+    activate: () =>
+      replaceMethod(Proposer.prototype, 'submitFor', (submitFor) => {
+        return function forFirst(this: Proposer, caller, ...rest) {
+          return submitFor.call(this, { ...caller, otherKeyUuids: [] }, ...rest)
         }
       }),
   },

@@ -10,6 +10,7 @@ import { cacheEntries } from './clients/cache-entries.ts'
 import { evictions } from './clients/evictions.ts'
 import { fieldTtls } from './clients/field-ttls.ts'
 import { files } from './clients/files.ts'
+import { fleet } from './clients/fleet.ts'
 import { followers } from './clients/followers.ts'
 import { impatient } from './clients/impatient.ts'
 import { TINY_THRESHOLDS, largeCommits } from './clients/large-commits.ts'
@@ -54,6 +55,7 @@ const APPLICATIONS = {
   stringParts,
   followers,
   impatient,
+  fleet,
 }
 const APPLICATION_RATE = 0.4
 /** The fraction of runs in which the nodes start with an earlier release. */

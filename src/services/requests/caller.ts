@@ -36,6 +36,8 @@ export interface Caller extends Requester {
   readonly keyUuid: string
   /** The key that was sent with the request, or that signed the token. For a ServiceAccount, the tenant's own key. */
   readonly presentedKeyUuid: string
+  /** Only for a batch of the executor: its other API keys, if there are any. It only reads or writes while all of them exist. */
+  readonly otherKeyUuids?: readonly string[]
   /** Name of the isolated namespace. For root, the configured root prefix. */
   readonly scope: string
   /** The caller may only do what all of these allow. Empty for callers that may do everything. */

@@ -152,12 +152,9 @@ export class Proposer {
     if (caller.kind === 'root') return await this.submit(once(caller, command), isWanted, caller.ticket)
     const isExpired = caller.endsAtMs !== null && caller.endsAtMs <= this.#deps.clock.monotonicMs()
     if (isExpired || caller.account?.hasEnded === true) throw insiError('AUTHENTICATION_FAILED')
-    const { presentedKeyUuid: keyUuid } = caller
-    return await this.submit(
-      { type: 'key.act', timeMs: command.timeMs, keyUuid, command: once(caller, command) },
-      isWanted,
-      caller.ticket,
-    )
+    const { otherKeyUuids, presentedKeyUuid: keyUuid } = caller
+    const act = { type: 'key.act', timeMs: command.timeMs, keyUuid, command: once(caller, command) } as const
+    return await this.submit(otherKeyUuids === undefined ? act : { ...act, otherKeyUuids }, isWanted, caller.ticket)
   }
 
   /** Like submitFor(), but throws rejections as an InsiError with their code and details. */

@@ -1,12 +1,14 @@
 // Makes a read wait until it may access the state of this node.
 import type { Clock } from '../../base/clock.ts'
+import type { InsiError } from '../../base/errors.ts'
+import { isExpired } from '../../base/expiry.ts'
 import { currentTrace } from '../../base/request-trace.ts'
 import type { CacheGroup } from '../../cache/cache-group.ts'
 import { ForwardedReads } from '../../cache/forwarded-reads.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Consistency } from '../../contract/route.ts'
 import type { Replicator } from '../../peers/replicator.ts'
-import type { Space } from '../../state/commands/commands.ts'
+import type { Space, TenantId } from '../../state/commands/commands.ts'
 import { Fetching, NotFetched, withoutWaiting } from '../../state/fetching.ts'
 import type { Entries, Frozen, Lists, StateReader } from '../../state/state-reader.ts'
 import { HalfApplied } from '../../state/tables/lock-table.ts'
@@ -198,13 +200,20 @@ export class ReadGate {
 
   /** Throws AUTHENTICATION_FAILED or ENTITY_RESTORED. */
   requireAccess(caller: Caller): void {
-    const { reader } = this.#deps
     if (caller.kind === 'root') return
-    const key = reader.usableKey(caller.presentedKeyUuid)
-    if (key === undefined || reader.tenant(key.tenantId)?.status !== 'active') {
-      throw insiError('AUTHENTICATION_FAILED', KEY_DELETED)
-    }
-    if (key.tenantId !== caller.tenantId) throw insiError('ENTITY_RESTORED')
+    const { otherKeyUuids, presentedKeyUuid, tenantId } = caller
+    let refusal = this.refusalOfKey(tenantId, presentedKeyUuid)
+    if (otherKeyUuids !== undefined) for (const other of otherKeyUuids) refusal ??= this.refusalOfKey(tenantId, other)
+    if (refusal !== null) throw refusal
+  }
+
+  /** Null if the key still has access to this tenant. With `nowMs`, it must not have expired either. */
+  refusalOfKey(tenantId: TenantId, keyUuid: string, nowMs = 0): InsiError | null {
+    const { reader } = this.#deps
+    const key = reader.usableKey(keyUuid)
+    if (key === undefined || isExpired(key.expiresAtMs, nowMs) || reader.tenant(key.tenantId)?.status !== 'active')
+      return insiError('AUTHENTICATION_FAILED', KEY_DELETED)
+    return key.tenantId === tenantId ? null : insiError('ENTITY_RESTORED')
   }
 
   /** Answering all reads of a turn together wakes their clients less often, which costs about half as much. */

@@ -86,8 +86,7 @@ function assertNotNewer([version = 0]: Uint8Array, index: LogIndex): void {
 function evaluate(tx: EntryContext, command: Command): CommandResult | Promise<CommandResult> {
   switch (command.type) {
     case 'key.act':
-      if (isKeyGone(tx, command.keyUuid)) return rejected('ENTITY_NOT_FOUND')
-      return isTenantReplaced(tx, command) ? rejected('ENTITY_RESTORED') : evaluate(tx, command.command)
+      return refusalOfKeys(tx, command) ?? evaluate(tx, command.command)
     case 'once':
       return applyOnce(tx, command, () => tx.tables.resultMemory.whole.note(command, evaluate(tx, command.command)))
     case 'audited':
@@ -157,8 +156,16 @@ function evaluateDirect(tx: EntryContext, command: DirectCommand): CommandResult
   return apply(tx, command)
 }
 
-/** Whether a restore has replaced the key's tenant since the request arrived. If so, the command would change the old data. */
-function isTenantReplaced(tx: EntryContext, { command, keyUuid }: KeyActCommand): boolean {
+function refusalOfKeys(tx: EntryContext, { command, keyUuid, otherKeyUuids }: KeyActCommand): CommandResult | null {
   const direct = directOf(command)
-  return 'tenantId' in direct && direct.tenantId !== tx.tables.tenants.key(keyUuid)?.tenantId
+  let refusal = refusalOfKey(tx, keyUuid, direct)
+  if (otherKeyUuids !== undefined) for (const other of otherKeyUuids) refusal ??= refusalOfKey(tx, other, direct)
+  return refusal
+}
+
+function refusalOfKey(tx: EntryContext, keyUuid: string, direct: DirectCommand): CommandResult | null {
+  if (isKeyGone(tx, keyUuid)) return rejected('ENTITY_NOT_FOUND')
+  // If a restore has replaced the key's tenant since the request arrived, the command would change the old data.
+  const isReplaced = 'tenantId' in direct && direct.tenantId !== tx.tables.tenants.key(keyUuid)?.tenantId
+  return isReplaced ? rejected('ENTITY_RESTORED') : null
 }

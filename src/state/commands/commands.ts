@@ -214,6 +214,8 @@ export interface GuardedCommand extends Timed {
 export interface KeyActCommand extends Timed {
   readonly type: 'key.act'
   readonly keyUuid: string
+  /** For a batch of the executor that several keys share. Each is checked in the same way. Never empty. */
+  readonly otherKeyUuids?: readonly string[]
   readonly command: DirectCommand | AuditedCommand | OnceCommand
 }
 

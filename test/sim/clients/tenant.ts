@@ -134,11 +134,16 @@ export class Tenant {
   }
 
   /** Resolves with the reply to a command or transaction, or with null if it was refused. Rejects if its outcome is unknown. */
-  async send(node: SimNode, database: number, ...commands: readonly Words[]): Promise<string | null> {
+  send(node: SimNode, database: number, ...commands: readonly Words[]): Promise<string | null> {
+    return this.sendAs(this.token, node, database, ...commands)
+  }
+
+  /** The same with another API key of the tenant. */
+  async sendAs(token: string, node: SimNode, database: number, ...commands: readonly Words[]): Promise<string | null> {
     const { clock, trace } = this.world
     const startMs = clock.monotonicMs()
     if (node.redis === null) return null
-    const replies = await node.redis(this.token, database, commands)
+    const replies = await node.redis(token, database, commands)
     const reply = replies.replace(/^\+OK\r\n(\+QUEUED\r\n)+/, '')
     const name = commands.map(([first]) => first).join(' ')
     trace.line(`${name} in database ${database} at ${node.nodeId}: ${JSON.stringify(reply.slice(0, 100))}`)

@@ -161,10 +161,11 @@ export class StateModel {
   #evaluate(step: ModelStep, command: Command): CommandResult {
     switch (command.type) {
       case 'key.act':
-        if (this.keys.isGone(command.keyUuid, step.timeMs)) return rejection('ENTITY_NOT_FOUND')
-        return this.#isReplaced(command.keyUuid, directOf(command))
-          ? rejection('ENTITY_RESTORED')
-          : this.#evaluate(step, command.command)
+        for (const keyUuid of [command.keyUuid, ...(command.otherKeyUuids ?? [])]) {
+          if (this.keys.isGone(keyUuid, step.timeMs)) return rejection('ENTITY_NOT_FOUND')
+          if (this.#isReplaced(keyUuid, directOf(command))) return rejection('ENTITY_RESTORED')
+        }
+        return this.#evaluate(step, command.command)
       case 'once': {
         const tenant = this.tenants.get(command.tenantId)
         if (tenant?.isActive !== true) return rejection('ENTITY_NOT_FOUND')

@@ -310,7 +310,15 @@ const command: fc.Arbitrary<Command> = fc.oneof(
   audited,
   once,
   fc
-    .record({ type: type('key.act'), keyUuid: text, command: fc.oneof(direct, audited, once) })
+    .record(
+      {
+        type: type('key.act'),
+        keyUuid: text,
+        otherKeyUuids: fc.array(text, { minLength: 1, maxLength: 3 }),
+        command: fc.oneof(direct, audited, once),
+      },
+      { requiredKeys: ['type', 'keyUuid', 'command'] },
+    )
     .map((act) => ({ ...act, timeMs: act.command.timeMs })),
 )
 
@@ -341,6 +349,11 @@ describe('the command codec', () => {
       }),
       { numRuns: runCount(1000) },
     )
+  })
+
+  test('only a command on behalf of several keys needs version 13', () => {
+    const act = { type: 'key.act', timeMs: 0, keyUuid: 'a', command: del('k') } as const
+    expect([encodeCommand(act)[0], encodeCommand({ ...act, otherKeyUuids: ['b'] })[0]]).toEqual([12, 13])
   })
 
   test('a command on behalf of an alias cannot contain another one', () => {
