@@ -92,9 +92,10 @@ test.each(Object.entries(READS))('if %s is denied, the client asks for a new tok
   page.close()
 })
 
-test('commands that are denied together share one new token', async () => {
+test.each([true, false])('commands that are denied together share one new token (batching: %s)', async (batching) => {
   let count = 0
-  const page = connect(url, () => backend.keys.createToken({ permissions: ['read'], keys: [++count > 1 ? 'b' : 'a'] }))
+  const token = () => backend.keys.createToken({ permissions: ['read'], keys: [++count > 1 ? 'b' : 'a'] })
+  const page = connect(url, token, { batching })
   const replies = await Promise.all(Array.from({ length: 20 }, () => page.redis(['GET', 'b'])))
   expect([new Set(replies), count]).toEqual([new Set(['2']), 2])
   page.close()

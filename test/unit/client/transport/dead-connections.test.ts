@@ -31,7 +31,7 @@ test.each([
 })
 
 test('after a timeout, calls do not wait for the other dead connections in the pool', async () => {
-  const insi = connect(server.url, 'key', { retry: { roundsMax: 1 } })
+  const insi = connect(server.url, 'key', { batching: false, retry: { roundsMax: 1 } })
   const many = () => Promise.all(Array.from({ length: 8 }, () => insi.redis(['INCR', 'k'])))
   const old = new Set<unknown>()
   server.script = () => (response) => {
