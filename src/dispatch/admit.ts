@@ -20,12 +20,17 @@ export class SessionAdmission {
   takeRateTokens(requests: readonly Request[], arrivedMs: number): Promise<void> | undefined {
     const connection = this.#connection
     const { admission, requestCounts } = connection.deps.services
-    let [dataCount, eventCount] = [0, 0]
+    let [dataCount, eventCount, alikeCount, next] = [0, 0, 0, 0]
     for (const request of requests) {
       const { rules } = request
+      next += 1
       if (rules === null) continue
-      requestCounts.countOperation(rules, arrivedMs)
-      requestCounts.tenantTraffic.count(connection.caller.tenantId, arrivedMs)
+      alikeCount += 1
+      if (requests[next]?.rules !== rules) {
+        requestCounts.countOperation(rules, arrivedMs, alikeCount)
+        requestCounts.tenantTraffic.count(connection.caller.tenantId, arrivedMs, alikeCount)
+        alikeCount = 0
+      }
       if (rules.keyLimiter === 'data') dataCount += rateTokenCountOf(request)
       else if (rules.keyLimiter === 'events') eventCount += rateTokenCountOf(request)
     }

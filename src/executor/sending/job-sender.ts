@@ -1,6 +1,7 @@
 // Takes the jobs of this node's clients to the executor. The jobs of an API key in one space form a job stream, which has one request at a time.
 // Jobs that arrive in the meantime share the next one. The key's signed tokens have another job stream, and a job that has to wait gets its own.
 import { must } from '../../base/assert.ts'
+import { BytesMap } from '../../base/bytes-map.ts'
 import { LimitError, asError } from '../../base/errors.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -14,7 +15,6 @@ import { storedReplyBytesMaxOf } from '../../services/access/value-sizes.ts'
 import { usesSignedToken } from '../../services/requests/caller.ts'
 import { KeyedSemaphore } from '../../services/requests/keyed-semaphore.ts'
 import { whenGathered } from '../../services/values/gathering.ts'
-import { placeId } from '../../state/claims.ts'
 import { IDEMPOTENCY_KEY_BYTES } from '../../state/commands/command-codec.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { MISSING_TEXT, SentTexts } from './script-texts.ts'
@@ -320,13 +320,9 @@ export class JobSender {
     const { auditOrigin = '', caller } = must(all[0], 'a request has a job')
     const { endsAtMs, tenantId, kind, presentedKeyUuid } = caller
     const { clock, services } = this.#deps
-    const hints = new Map<string, Place>()
-    for (const one of all)
-      for (const hint of one.hints)
-        if (hints.size < HINTS_MAX && hint.key.length <= HINT_BYTES_MAX) hints.set(placeId(hint.space, hint.key), hint)
     const work = workFormat.encode({
       spaces: databasesOf(this.#deps, caller).map((one) => one.space),
-      hints: [...hints.values()],
+      hints: hintsOf(all),
       jobCount: all.length,
       // What only compiles or reads would otherwise hold up the writers.
       isReader: !mayWriteKeys(caller, jobStream.name === null ? 'write' : 'append'),
@@ -359,6 +355,18 @@ export class JobSender {
     this.#jobStreamIds.set(jobStream, { id, sinceMs: clock.monotonicMs() })
     return id
   }
+}
+
+/** Each place only once. */
+function hintsOf(all: readonly Submitted[]): Place[] {
+  const hints: Place[] = []
+  const seen = { value: new BytesMap<true>(), cache: new BytesMap<true>() }
+  for (const one of all)
+    for (const hint of one.hints) {
+      if (hints.length === HINTS_MAX) return hints
+      if (hint.key.length <= HINT_BYTES_MAX && seen[hint.space].set(hint.key, true) === undefined) hints.push(hint)
+    }
+  return hints
 }
 
 /** The writers of a tenant wait for each other, so a slow script of one device would hold up all others. */

@@ -45,15 +45,13 @@ const QUEUE_LIBRARIES: readonly QueueLibrary[] = [
   { name: 'Sidekiq', testedVersion: '6.4', keys: /^(retry|dead)$/, matches: (_, { sent }) => isDueJob(sent) },
 ]
 
+const WORKERS_KEYS = new RegExp(QUEUE_LIBRARIES.map(({ keys }) => keys.source).join('|'))
+
 /** Whether a write keeps or finishes a job, although it takes none. Without `circumstances`, only the names of its keys count. */
 export function isWorkersWrite(changed: readonly Changed[], circumstances?: Circumstances): boolean {
   const keys = changed.filter(({ key }) => !isPageKey(key))
-  const names = keys.map(({ key }) => latin1Of(nameOf(key)))
-  return QUEUE_LIBRARIES.some(
-    (library) =>
-      names.some((name) => library.keys.test(name)) ||
-      (circumstances !== undefined && library.matches?.(keys, circumstances) === true),
-  )
+  if (keys.some(({ key }) => WORKERS_KEYS.test(latin1Of(nameOf(key))))) return true
+  return circumstances !== undefined && QUEUE_LIBRARIES.some(({ matches }) => matches?.(keys, circumstances))
 }
 
 /** BullMQ also pauses a queue before it deletes it. */

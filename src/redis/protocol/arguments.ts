@@ -42,7 +42,9 @@ export function keyOf(name: Buffer | undefined, database: Database): Buffer {
 
 /** Leaves out the names that are too long. */
 export const placesOf = (names: readonly Buffer[], database: Database): { space: Database['space']; key: Buffer }[] =>
-  names.flatMap((one) => (one.length > KEY_BYTES_MAX ? [] : { space: database.space, key: keyOf(one, database) }))
+  names
+    .filter(({ length }) => length <= KEY_BYTES_MAX)
+    .map((one) => ({ space: database.space, key: keyOf(one, database) }))
 
 /** The arguments after the command's name, with one character for each byte. */
 export const textsOf = (args: readonly Buffer[]): string[] => args.slice(1).map((one) => one.toString('latin1'))

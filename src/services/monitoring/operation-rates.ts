@@ -81,9 +81,9 @@ export class OperationsService {
     this.#channel.respond('operations', () => this.#own())
   }
 
-  /** Counts a request that this node received. */
-  count(kind: OperationKind, arrivedMs: number): void {
-    this.#counts.add(OPERATION_KINDS.indexOf(kind), 1, arrivedMs)
+  /** Counts requests that this node received. */
+  count(kind: OperationKind, arrivedMs: number, count = 1): void {
+    this.#counts.add(OPERATION_KINDS.indexOf(kind), count, arrivedMs)
   }
 
   /** Counts published events that were applied on this node. */

@@ -46,9 +46,9 @@ export function createRequestCounts(parts: RequestCountsParts) {
     tenantTraffic: operations.traffic,
 
     /** Counts requests for the operation rates. `arrivedMs` is monotonic. */
-    countOperation(route: Route, arrivedMs: number): void {
+    countOperation(route: Route, arrivedMs: number, count = 1): void {
       const kind = RULES.get(route)?.operation ?? null
-      if (kind !== null) operations.count(kind, arrivedMs)
+      if (kind !== null) operations.count(kind, arrivedMs, count)
     },
 
     /** The caller for a request whose changes are recorded in the audit log, if its route says so. */

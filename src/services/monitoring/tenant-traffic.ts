@@ -30,13 +30,13 @@ export class TenantTraffic {
     this.#clock = clock
   }
 
-  /** Call this when a request arrives, and before the other methods count it. */
-  count(tenantId: TenantId, nowMs = this.#clock.monotonicMs()): void {
+  /** Call this when requests arrive, and before the other methods count them. */
+  count(tenantId: TenantId, nowMs = this.#clock.monotonicMs(), count = 1): void {
     const { counters, rate } = this.#tenants.get(tenantId) ?? this.#open(tenantId, nowMs)
     rate.turnTo(nowMs)
-    rate.add(0, 1)
+    rate.add(0, count)
     counters.turnTo(nowMs)
-    counters.add(REQUESTS, 1)
+    counters.add(REQUESTS, count)
   }
 
   /** Because of the tenant's rate limit. */
