@@ -319,7 +319,7 @@ async function eachLiveKey(
   visit: (key: Buffer) => boolean,
 ): Promise<number> {
   const atMs = Math.max(nowMs, state.applied.timeMs)
-  const { iterator, keysOnly } = await openKeys(state, keySet, atMs, offset + limit)
+  const { iterator, keysOnly } = await openKeys(state, keySet, atMs, offset + limit, offset === Infinity)
   let skippedCount = 0
   try {
     const unreadCount = keysOnly ? offset : 0
@@ -357,11 +357,12 @@ async function openKeys(
   keySet: Omit<IterateOptions, 'limit' | 'offset'>,
   atMs: number,
   countMax: number,
+  isOnlyCounted: boolean,
 ): Promise<{ readonly iterator: StoreIterator; readonly keysOnly: boolean }> {
   const range = { ...rangeAfterCursor(keySet), reverse: keySet.reverse === true }
   if (isFrozen === true || tables.knowsExpiry) {
     const keysOnly = isFrozen !== true && tables.expiry.soonestMs(keySet.tenantId) > atMs
-    const options = { ...range, keysOnly }
+    const options = { ...range, keysOnly, isOnlyCounted: keysOnly && isOnlyCounted }
     return { iterator: countMax > BRIEF_COUNT_MAX ? store.scan(options) : store.iterate(options), keysOnly }
   }
   const snapshot = store.snapshot()

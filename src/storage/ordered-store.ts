@@ -19,6 +19,8 @@ export interface RangeOptions {
   readonly end: Uint8Array
   readonly reverse?: boolean
   readonly keysOnly?: boolean
+  /** Only skip() will be called, so a scan needs no buffers for the keys. */
+  readonly isOnlyCounted?: boolean
 }
 
 /** A snapshot that is not affected by later writes. Must be closed at once. Its iterators can still be used afterward. */

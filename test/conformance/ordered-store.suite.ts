@@ -144,6 +144,22 @@ export function describeOrderedStore(name: string, open: StoreFactory): void {
       await scan.close()
     })
 
+    test('a scan that is only counted keeps to bounds that are not text', async () => {
+      const keys = Array.from({ length: 256 }, (_, at) => Buffer.of(0x61, at))
+      await store.batch(
+        keys.map((key) => ({ type: 'put', key, value: key })),
+        unsynced,
+      )
+      const scan = store.scan({
+        start: Buffer.of(0x61, 0x90),
+        end: Buffer.of(0x61, 0xfa),
+        keysOnly: true,
+        isOnlyCounted: true,
+      })
+      expect([await scan.skip(100), await scan.skip(100)]).toEqual([100, 6])
+      await scan.close()
+    })
+
     test('scans at the same time do not disturb each other, and see everything that was written before', async () => {
       const keys = Array.from({ length: 20 }, (_, at) => String.fromCodePoint(97 + at))
       const found = keys.map(async (key) => {

@@ -239,9 +239,8 @@ export class LevelStore implements OrderedStore {
     if (this.#reopener.standIn !== null) return iterateForLong(this, range)
     if (this.#scans === undefined || this.#scans.isEnded) this.#scans = ScanThread.start(this.#shared?.address)
     const { rest, search } = this.#searchIn(range)
-    return this.#tracked(
-      new LevelIterator(this.#scans?.scan(iteratorOptions(rest)) ?? iterateForLong(this, rest), search),
-    )
+    const options = { ...iteratorOptions(rest), isOnlyCounted: range.isOnlyCounted === true }
+    return this.#tracked(new LevelIterator(this.#scans?.scan(options) ?? iterateForLong(this, rest), search))
   }
 
   /** Skips a part of the range that is known to be empty. */
@@ -560,6 +559,8 @@ function iteratorOptions({ end, keysOnly, reverse, start }: RangeOptions): ScanO
     lt: bufferOf(end),
     reverse: reverse === true,
     values: keysOnly !== true,
+    // The package would otherwise allocate an empty buffer for each value that it leaves out.
+    ...(keysOnly === true && { valueEncoding: 'utf8' }),
     highWaterMarkBytes: ITERATOR_READ_AHEAD_BYTES,
   }
 }

@@ -10,7 +10,9 @@ export interface ScanOptions {
   readonly gte: Buffer
   readonly lt: Buffer
   readonly reverse: boolean
+  readonly isOnlyCounted?: boolean
   readonly values: boolean
+  readonly valueEncoding?: 'utf8'
   readonly highWaterMarkBytes: number
 }
 
@@ -145,7 +147,8 @@ function unpack({ content, sizes = new Uint32Array() }: ScanResponse): StoreEntr
   const bytes = Buffer.from(must(content, 'the answer has entries').buffer)
   const entries: StoreEntry[] = []
   let at = 0
-  const take = (sizeBytes = 0): Buffer => bytes.subarray(at, (at += sizeBytes))
+  const empty = bytes.subarray(0, 0)
+  const take = (sizeBytes = 0): Buffer => (sizeBytes === 0 ? empty : bytes.subarray(at, (at += sizeBytes)))
   for (let index = 0; index < sizes.length; index += 2) {
     entries.push({ key: take(sizes[index]), value: take(sizes[index + 1]) })
   }
@@ -155,12 +158,14 @@ function unpack({ content, sizes = new Uint32Array() }: ScanResponse): StoreEntr
 /** Packs keys and values into one large object, because it costs the receiver much less than many small ones. */
 function pack(parts: readonly Uint8Array[], sizeBytes: number): Required<Pick<ScanResponse, 'content' | 'sizes'>> {
   const content = new Uint8Array(sizeBytes)
+  const sizes = new Uint32Array(parts.length)
   let at = 0
-  for (const part of parts) {
-    content.set(part, at)
+  parts.forEach((part, index) => {
+    if (part.length > 0) content.set(part, at)
+    sizes[index] = part.length
     at += part.length
-  }
-  return { content, sizes: Uint32Array.from(parts, ({ length }) => length) }
+  })
+  return { content, sizes }
 }
 
 interface LevelIterator {
@@ -185,6 +190,9 @@ function serveScans(packed: typeof pack, detach: typeof detached): void {
   const db = new Level(location, options)
   const opened = db.open()
   const iterators = new Map<number, LevelIterator>()
+  const noValue = new Uint8Array()
+  // Keys that are only counted become strings, which cost much less than buffers. The bounds of the range stay bytes.
+  const counted = { name: 'counted', format: 'utf8', encode: (bound: unknown) => bound, decode: String }
 
   async function read(
     iterator: LevelIterator,
@@ -196,7 +204,7 @@ function serveScans(packed: typeof pack, detach: typeof detached): void {
       const entries = await iterator.nextv(countMax - count)
       if (entries.length === 0) break
       count += entries.length
-      for (const [key, value = new Uint8Array()] of type === 'skip' ? [] : entries) {
+      for (const [key, value = noValue] of type === 'skip' ? [] : entries) {
         parts.push(key, value)
         sizeBytes += key.length + value.length
       }
@@ -209,7 +217,8 @@ function serveScans(packed: typeof pack, detach: typeof detached): void {
     const { id, type } = request
     if (request.options !== undefined) {
       const snapshot = db.snapshot()
-      iterators.set(id, db.iterator({ ...request.options, snapshot: detach(snapshot) }))
+      const encoding = request.options.isOnlyCounted === true ? { keyEncoding: counted } : {}
+      iterators.set(id, db.iterator({ ...request.options, ...encoding, snapshot: detach(snapshot) }))
       await snapshot.close()
     }
     const iterator = iterators.get(id)
