@@ -62,6 +62,10 @@ export class OverlayPages implements PageStore {
     this.#nodes.clear()
   }
 
+  forgetLeaves(): void {
+    for (const nodes of this.#nodes.values()) for (const [number, node] of nodes) if (node.isLeaf) nodes.delete(number)
+  }
+
   sizeBytesOf(id: Buffer, number: number): number {
     return must(this.#stored.get(id)?.get(number), 'a page is read before it changes').sizeBytes
   }

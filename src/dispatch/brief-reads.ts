@@ -4,8 +4,9 @@ import { asError } from '../base/errors.ts'
 import { foundAt } from '../executor/attempt.ts'
 import { ENTRY_LIMITS } from '../executor/batch-limits.ts'
 import { CollectionCall } from '../executor/collection-call.ts'
+import type { CallParts, RestOfReply } from '../executor/collection-call.ts'
 import type { Answer, Question, Seen } from '../executor/formats.ts'
-import { BriefWork } from '../executor/main-thread.ts'
+import { BRIEF_BYTES_MAX, BriefWork } from '../executor/main-thread.ts'
 import { runOperations } from '../executor/operations.ts'
 import { Overlay } from '../executor/overlay.ts'
 import { hasFlag } from '../redis/commands/command.ts'
@@ -22,12 +23,27 @@ import type { Request } from './request.ts'
 /** A command starts over for each record that has to be fetched. One that needs more is left to a thread. */
 const REPEATED_RECORDS_MAX = 32
 
+export const isCold = ({ deps }: RedisConnection): boolean => deps.reader.coldReads?.isCold === true
+
+/** A read that has stopped before its members. */
+export interface PausedRead {
+  /** Of the pages that it needs, roughly, or of its reply so far if that is larger. */
+  readonly sizeBytes: () => number
+  /** Does the work of one turn, with the pages in `entries`. Returns the parts of the reply once it is complete. */
+  readonly resume: (entries: Entries) => Buffer[] | undefined
+}
+
 /** Gives commands the state of this node, as long as they are brief. Then it throws NoRoom. */
 export class BriefReads {
   /** If it is set, the keys that are read are added to it. */
   seen: Seen[] | undefined
+  /** Whether run() stops before members for which there is no time left. It then returns null, and sets `paused`. */
+  mayPause = false
+  paused: PausedRead | undefined
   readonly #connection: RedisConnection
   readonly #entries: Entries
+  /** Where a paused read finds its pages. */
+  #pages: Entries | undefined
   readonly #work: BriefWork
   /** Of the current command. */
   #recordCount = 0
@@ -43,7 +59,13 @@ export class BriefReads {
     return this.#work.leftBytes
   }
 
-  callTo(context: PlanContext, out: ReplyWriter, seed = 0, overlay = this.#newOverlay()): CollectionCall {
+  callTo(
+    context: PlanContext,
+    out: ReplyWriter,
+    seed = 0,
+    overlay = this.#newOverlay(),
+    putOff?: CallParts['putOff'],
+  ): CollectionCall {
     return new CollectionCall({
       overlay,
       context,
@@ -51,6 +73,7 @@ export class BriefReads {
       out,
       seed,
       replyBytesMax: this.#work.leftBytes,
+      putOff,
     })
   }
 
@@ -82,19 +105,49 @@ export class BriefReads {
     try {
       this.#work.onArguments(args.length)
       const overlay = this.#newOverlay()
+      const putOff =
+        this.mayPause && !isTrial ? (rest: RestOfReply) => this.#putOff(rest, context, overlay, out) : undefined
       if (plan !== null) plan.reply(out, runOperations(overlay, plan.operations))
-      else this.callTo(context, out, seed, overlay).run('get', must(command.run, 'it has no plan'), textsOf(args))
+      else
+        this.callTo(context, out, seed, overlay, putOff).run('get', must(command.run, 'it has no plan'), textsOf(args))
+      if (this.paused !== undefined) return null
       this.#work.leftBytes -= out.sizeBytes
-      if (isTrial) return out.take()
-      const { deps, tenant } = this.#connection
-      deps.services.keyReads.add(this.#connection.caller.tenantId, overlay.tally)
-      tenant.hitCount += overlay.tally[context.space].hit
-      tenant.missCount += overlay.tally[context.space].miss
+      if (!isTrial) this.#countReads(context, overlay)
       return out.take()
     } catch (error) {
       if (error instanceof NotFetched && this.#recordCount < REPEATED_RECORDS_MAX) throw error
       return error instanceof NoRoom || error instanceof NotFetched ? null : asError(error)
     }
+  }
+
+  #putOff(
+    { memberCount, sizeBytes, step }: RestOfReply,
+    context: PlanContext,
+    overlay: Overlay,
+    out: ReplyWriter,
+  ): boolean {
+    if (sizeBytes === 0 || this.#work.hasRoomFor(memberCount, sizeBytes)) return false
+    const resume = (entries: Entries): Buffer[] | undefined => {
+      this.#pages = entries
+      overlay.forgetLeaves(context.space)
+      this.#work.leftBytes = BRIEF_BYTES_MAX
+      // The other half is for a large member.
+      while (this.#work.leftBytes > BRIEF_BYTES_MAX / 2 && !isCold(this.#connection)) {
+        if (step()) continue
+        this.#countReads(context, overlay)
+        return out.takeParts()
+      }
+      return undefined
+    }
+    this.paused = { sizeBytes: () => Math.max(sizeBytes, out.sizeBytes), resume }
+    return true
+  }
+
+  #countReads({ space }: PlanContext, { tally }: Overlay): void {
+    const { caller, deps, tenant } = this.#connection
+    deps.services.keyReads.add(caller.tenantId, tally)
+    tenant.hitCount += tally[space].hit
+    tenant.missCount += tally[space].miss
   }
 
   #newOverlay(): Overlay {
@@ -108,6 +161,7 @@ export class BriefReads {
       records: [],
     }
     const overlay = new Overlay(batch, (question) => this.#answer(question, nowMs))
+    overlay.readsAhead = () => isCold(this.#connection)
     overlay.onVisit = (count) => this.#work.onMembers(count)
     return overlay
   }
@@ -127,7 +181,7 @@ export class BriefReads {
     // The primary of the cache only sends the keys that a command names.
     if (place === undefined || (isPageKey(place.key) && this.#entries !== deps.reader)) throw new NoRoom()
     try {
-      const found = foundAt(this.#entries, tenantId, place, nowMs)
+      const found = foundAt(this.#pages ?? this.#entries, tenantId, place, nowMs)
       // A field expires without a new revision.
       if (this.seen && found.isCollection && found.value && isTimed(found.value)) throw new NoRoom()
       if (this.seen && !isPageKey(place.key))

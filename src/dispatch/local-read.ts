@@ -1,4 +1,4 @@
-// The path for reads, which the client's own node answers. Long ones run in a thread.
+// The path for reads, which the client's own node answers. Long ones take turns, or run in a thread.
 import { must } from '../base/assert.ts'
 import { asError } from '../base/errors.ts'
 import { SEED_COUNT } from '../executor/formats.ts'
@@ -9,8 +9,9 @@ import type { ReadSeries } from '../services/requests/read-gate.ts'
 import type { CommandResult } from '../state/commands/commands.ts'
 import { NotFetched } from '../state/fetching.ts'
 import type { Entries } from '../state/state-reader.ts'
-import { BriefReads } from './brief-reads.ts'
+import type { BriefReads } from './brief-reads.ts'
 import { jobOf, partOf, replyOf } from './job.ts'
+import { pausingReadsOf, readInTurns } from './long-read.ts'
 import { REPLY_BYTES_AT_ONCE, placesOfReads } from './request.ts'
 import type { DispatchContext, Request } from './request.ts'
 
@@ -27,14 +28,15 @@ export async function readLocally(context: DispatchContext, requests: readonly R
   const seeds: number[] = []
   const seedAt = (at: number): number => (seeds[at] ??= random.int(SEED_COUNT))
   let next = 0
+  let brief: BriefReads | undefined
   const readSome = (read: Parameters<typeof readAll>[1], entries: Entries): void => {
     const start = next
-    let brief: BriefReads | undefined
+    brief = undefined
     try {
       for (let request = requests[next]; request !== undefined; request = requests[next]) {
         const reply = request.plan
           ? readAll(request.plan.operations, read)
-          : (brief ??= new BriefReads(connection, entries)).run(request, seedAt(next))
+          : (brief ??= pausingReadsOf(context, entries)).run(request, seedAt(next))
         if (reply === null) return
         answer(request, reply)
         next += 1
@@ -52,10 +54,15 @@ export async function readLocally(context: DispatchContext, requests: readonly R
     await services.transactions.read(caller, placesOfReads(requests.slice(start)), readSome, series)
     if (next === start) {
       const long = must(requests[start], 'it is in range')
-      const part = partOf(long)
-      const reply = await readInThread(context, jobOf(context, [part])).then(replyOf, asError)
-      if (mayBeLoad(reply)) throw reply
-      return answer(long, reply, part.command.report)
+      const read = brief?.paused && (await readInTurns(context, long, brief.paused, series))
+      if (!read) {
+        const part = partOf(long)
+        const reply = await readInThread(context, jobOf(context, [part])).then(replyOf, asError)
+        if (mayBeLoad(reply)) throw reply
+        return answer(long, reply, part.command.report)
+      }
+      answer(long, read.reply, read.report)
+      next += 1
     }
     if (next === requests.length || isFull() || connection.hasQuit) return
     await connection.nextTurn()

@@ -17,6 +17,7 @@ import type { Replies } from '../redis/protocol/reply-writer.ts'
 import { accessOf, requireAccess, requireKeys } from '../services/access/grants.ts'
 import type { Database } from '../state/database-keys.ts'
 import type { KeyEvent } from '../state/key-events.ts'
+import { STRING_PIECE_BYTES } from '../state/string-pieces.ts'
 import type { Content } from './effects.ts'
 import type { Place } from './formats.ts'
 import { runOperations, storeString, stringBytesOf, stringOf } from './operations.ts'
@@ -33,6 +34,17 @@ export interface CallParts {
   readonly out: Replies
   readonly seed: number
   readonly replyBytesMax: number
+  /** Returns whether the caller writes the rest of the reply later. It then also has to limit its size. */
+  readonly putOff?: ((rest: RestOfReply) => boolean) | undefined
+}
+
+/** The members that a read has not looked at yet. */
+export interface RestOfReply {
+  readonly memberCount: number
+  /** Of their pages, roughly. */
+  readonly sizeBytes: number
+  /** Writes the next one. False if there is none. */
+  readonly step: () => boolean
 }
 
 interface Opened {
@@ -58,9 +70,13 @@ export class CollectionCall implements Call {
   readonly #notices: { readonly event: KeyEvent; readonly name: string }[] = []
   #randomCount = 0
   #replyBytes = 0
+  #replyBytesMax: number
+  /** Of a member or piece of the last key, in its pages. 0 if it has none. */
+  #memberBytes = 0
 
   constructor(parts: CallParts) {
     this.#parts = parts
+    this.#replyBytesMax = parts.replyBytesMax
     this.out = parts.out
     this.nowMs = parts.context.nowMs()
     this.clockAheadMs = parts.context.clockAheadMs
@@ -155,6 +171,7 @@ export class CollectionCall implements Call {
   #stringAt(name: string): Content | undefined {
     const content = this.#contentOf(this.#keyOf(name))
     if ((content?.collection?.type ?? 'string') !== 'string') throw new RedisError(WRONG_TYPE)
+    this.#memberBytes = content?.draft === undefined ? 0 : STRING_PIECE_BYTES
     return content
   }
 
@@ -210,9 +227,8 @@ export class CollectionCall implements Call {
   }
 
   text(text: string | undefined): void {
-    const { replyBytesMax } = this.#parts
     this.#replyBytes += TEXT_OVERHEAD_BYTES + (text?.length ?? 0)
-    if (this.#replyBytes > replyBytesMax) throw tooMuchToCopy(this.#replyBytes, replyBytesMax)
+    if (this.#replyBytes > this.#replyBytesMax) throw tooMuchToCopy(this.#replyBytes, this.#replyBytesMax)
     if (text === undefined) this.out.null()
     else this.out.text(text)
   }
@@ -220,6 +236,18 @@ export class CollectionCall implements Call {
   texts(texts: readonly (string | undefined)[]): void {
     this.out.array(texts.length)
     for (const text of texts) this.text(text)
+  }
+
+  each<Member>(memberCount: number, members: Iterable<Member>, write: (member: Member) => void): void {
+    const iterator = members[Symbol.iterator]()
+    const step = (): boolean => {
+      const next = iterator.next()
+      if (next.done !== true) write(next.value)
+      return next.done !== true
+    }
+    const sizeBytes = memberCount * this.#memberBytes
+    if (this.#parts.putOff?.({ memberCount, sizeBytes, step }) === true) this.#replyBytesMax = Infinity
+    else while (step());
   }
 
   get #standardExpiry(): number {
@@ -232,6 +260,7 @@ export class CollectionCall implements Call {
     const onMember = overlay.sizeGuard?.onMemberOf({ space: context.space, key }, type)
     const pages = overlay.pagesOf(context.space)
     const collection = new Collection(state ?? emptyState(type), state !== undefined, pages, onMember)
+    this.#memberBytes = collection.memberBytes
     const opened = { key, type, collection, expiresAtMs: content?.expiresAtMs ?? this.#standardExpiry }
     // SORT can read the key that it is replacing.
     if (content === undefined || !this.#opened.has(name)) this.#opened.set(name, opened)

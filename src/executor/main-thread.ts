@@ -13,6 +13,8 @@ export const BRIEF_BYTES_MAX = 2 * 1024 * 1024
 const RECORD_BYTES = 16 * 1024
 export const ARGUMENT_BYTES = 2 * 1024
 const MEMBER_BYTES = 128
+/** A page that has been split is half full. */
+const HALF_PAGE_BYTES = 512
 /** A batch takes no more jobs after this many pauses, because its changes are encoded in one go. */
 const PAUSES_MAX = 8
 /** Of each request. */
@@ -24,6 +26,12 @@ export class BriefWork {
 
   constructor(bytesMax = BRIEF_BYTES_MAX) {
     this.leftBytes = bytesMax
+  }
+
+  /** Whether so many members very likely fit, if their pages have this size. */
+  hasRoomFor(memberCount: number, sizeBytes: number): boolean {
+    const pageCount = Math.min(memberCount, sizeBytes / HALF_PAGE_BYTES)
+    return memberCount * MEMBER_BYTES + pageCount * RECORD_BYTES + 2 * sizeBytes <= this.leftBytes
   }
 
   onArguments(count: number): void {
@@ -66,6 +74,7 @@ export async function runInMainThread(batch: Batch, { coldReads, find, pause }: 
     return { type: 'records', records: [found] }
   })
   let [doneBytes, unpausedBytes, pauseCount] = [0, 0, 0]
+  overlay.readsAhead = () => false
   overlay.onVisit = (count) => work.onMembers(count)
   overlay.onCommand = (argumentCount) => work.onArguments(argumentCount)
   overlay.onProgress = (sizeBytes) => {

@@ -21,8 +21,10 @@ import type { Overlay } from './overlay.ts'
 
 const NO_BYTES = Buffer.alloc(0)
 const PREPARED_COUNT = 1_024
-/** A string is read only once, but commands can go through it many times. This much takes as long as looking at a member. */
+/** Commands can go through a string many times. Writing this much takes as long as looking at a member. */
 const BYTES_PER_VISIT = 128
+/** The same for reading it. */
+const READ_BYTES_PER_VISIT = 512
 
 /** Gives the results that the operations would have if they were stored now. */
 export function runOperations(overlay: Overlay, operations: readonly PlannedOperation[]): CommandResult[] {
@@ -53,7 +55,7 @@ export function stringOf(overlay: Overlay, space: Space, content: Content, start
     const { draft, payload } = content
     const bytes = draft?.read(start, end) ?? (start === undefined ? payload : payload.subarray(start, end))
     if (draft !== undefined) overlay.countRead(bytes.length)
-    overlay.onVisit(Math.floor(bytes.length / BYTES_PER_VISIT))
+    overlay.onVisit(Math.floor(bytes.length / READ_BYTES_PER_VISIT))
     return bytes
   }
   overlay.countRead(Math.max(0, Math.min(end ?? Infinity, lengthOf(long)) - (start ?? 0)))

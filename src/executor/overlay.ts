@@ -88,6 +88,8 @@ export class Overlay {
   tally = emptyTally()
   /** Called with the number of members that a command has looked at. */
   onVisit = (count: number): void => void (this.#visitCount += count)
+  /** Whether the question for a page also names those that will probably follow. */
+  readsAhead = (): boolean => true
   /** For the current command, if its caller has a size limit. */
   sizeGuard: SizeGuard | undefined
   /** Called before each command. */
@@ -233,6 +235,12 @@ export class Overlay {
     for (const pages of Object.values(this.#pages)) pages.forget()
   }
 
+  /** For a read that passes each member once. What it kept would outlive V8's cheap collections. */
+  forgetLeaves(space: Space): void {
+    this.#stored.clear()
+    this.#pages[space]?.forgetLeaves()
+  }
+
   publish(event: Effects['events'][number]): void {
     this.#events.push(event)
     this.#count(event.topic.length + event.data.length)
@@ -349,9 +357,13 @@ export class Overlay {
   #found(space: Space, key: Buffer, id: string, following: () => readonly Buffer[] = () => []): Found {
     const found = this.#stored.get(id) ?? this.#finder?.find(space, key)
     if (found !== undefined) return found
-    const places = [key, ...following()].map((one) => ({ space, key: one }))
-    this.#keep(this.ask({ type: 'records', places }).records)
-    return must(this.#stored.get(id), 'the first record is always part of the answer')
+    const places = [{ space, key }]
+    if (this.readsAhead()) for (const one of following()) places.push({ space, key: one })
+    const { records } = this.ask({ type: 'records', places })
+    const first = must(records[0], 'the first record is always part of the answer')
+    this.#stored.set(id, first)
+    if (records.length > 1) this.#keep(records)
+    return first
   }
 
   #countFetched(value: Buffer | null, keyBytes = 0): void {

@@ -170,7 +170,9 @@ export function mayBeQueue(record: Expiring): boolean {
 }
 
 export function pageKeyOf(id: Buffer, number: number): Buffer {
-  const key = Buffer.concat([PAGE_MARK, id], PAGE_KEY_BYTES)
+  const key = Buffer.allocUnsafe(PAGE_KEY_BYTES)
+  key.set(PAGE_MARK)
+  key.set(id, PAGE_MARK.length)
   key.writeUIntBE(number, PAGES_KEY_BYTES, NUMBER_BYTES)
   return key
 }

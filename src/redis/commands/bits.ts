@@ -1,5 +1,6 @@
 // The commands for the bits of strings. Bit 0 is the highest one of the first byte.
 import { must } from '../../base/assert.ts'
+import { pieceCountOf } from '../../state/string-pieces.ts'
 import { checkValueSize } from '../protocol/errors.ts'
 import type { Call } from './call.ts'
 import { command } from './command.ts'
@@ -13,10 +14,22 @@ const GAP_BYTES_MAX = 256
 const OFFSET_END = 2 ** 32
 /** Going through this many bytes takes about as long as looking at a member of a collection. */
 const BYTES_PER_MEMBER = 64
-const ONES = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll('0', '').length)
+/** Of a range, this much is read at a time. */
+const PART_BITS = 128 * 1024 * BYTE_BITS
+const WORD_BYTES = 4
+const WORD_BITS = WORD_BYTES * BYTE_BITS
 
 const bitAt = (bytes: Buffer, at: number): number =>
   ((bytes[Math.floor(at / BYTE_BITS)] ?? 0) >> (7 - (at % BYTE_BITS))) & 1
+
+const viewOf = ({ buffer, byteOffset, length }: Buffer): DataView => new DataView(buffer, byteOffset, length)
+
+/** Adds up the bits of pairs, then those of half bytes, and then those of bytes. */
+function onesIn(word: number): number {
+  const pairs = (word - ((word >>> 1) & 0x55_55_55_55)) | 0
+  const halves = ((pairs & 0x33_33_33_33) + ((pairs >>> 2) & 0x33_33_33_33)) | 0
+  return Math.imul((halves + (halves >>> 4)) & 0x0f_0f_0f_0f, 0x01_01_01_01) >>> 24
+}
 
 function setBit(bytes: Buffer, at: number, bit: number): void {
   const [byteAt, mask] = [Math.floor(at / BYTE_BITS), 0x80 >> (at % BYTE_BITS)]
@@ -101,22 +114,62 @@ function rangeOf([startText = '0', endText, unit = 'BYTE', ...more]: readonly st
 /** The bytes that have a range of bits, the range in them, and the number of bits before them. */
 function readBits(call: Call, key: string, [start, end]: readonly [start: number, end: number]) {
   const first = Math.floor(start / BYTE_BITS)
-  const bytes = (start < end && call.string(key, first, Math.ceil(end / BYTE_BITS))) || NO_BYTES
+  const bytes = call.string(key, first, Math.ceil(end / BYTE_BITS)) ?? NO_BYTES
   const skipped = first * BYTE_BITS
   return { bytes, start: start - skipped, end: end - skipped, skipped }
+}
+
+type Part = ReturnType<typeof readBits>
+
+/** Calls `visit` for each part of a range until it returns true, and then `reply`. */
+function eachPart(
+  call: Call,
+  key: string,
+  [start, end]: readonly [start: number, end: number],
+  visit: (part: Part) => boolean,
+  reply: () => void,
+): void {
+  let isDone = false
+  function* parts(): Generator<Part> {
+    for (let at = start; at < end; at += PART_BITS) {
+      yield readBits(call, key, [at, Math.min(end, at + PART_BITS)])
+      if (isDone) break
+    }
+    reply()
+  }
+  call.each(pieceCountOf(Math.max(0, end - start) / BYTE_BITS), parts(), (part) => (isDone = visit(part)))
 }
 
 function count(call: Call, [key = '', ...options]: readonly string[]): void {
   const { bitsIn, isBackward } = rangeOf(options)
   const length = call.lengthOf(key) ?? 0
-  const { bytes, end, start } = readBits(call, key, isBackward ? [0, 0] : bitsIn(length))
   let sum = 0
-  for (let at = start; at < end;) {
-    const isWhole = at % BYTE_BITS === 0 && at + BYTE_BITS <= end
-    sum += isWhole ? (ONES[bytes[at / BYTE_BITS] ?? 0] ?? 0) : bitAt(bytes, at)
-    at += isWhole ? BYTE_BITS : 1
+  const add = ({ bytes, end, start }: Part): boolean => {
+    sum += onesBefore(bytes, end) - onesBefore(bytes, start)
+    return false
   }
-  call.out.integer(sum)
+  eachPart(call, key, isBackward ? [0, 0] : bitsIn(length), add, () => call.out.integer(sum))
+}
+
+function onesBefore(bytes: Buffer, end: number): number {
+  const [view, wordCount] = [viewOf(bytes), Math.floor(end / WORD_BITS)]
+  let sum = 0
+  for (let at = 0; at < wordCount; at += 1) sum += onesIn(view.getInt32(at * WORD_BYTES, true))
+  for (let at = wordCount * WORD_BITS; at < end; at += 1) sum += bitAt(bytes, at)
+  return sum
+}
+
+/** The position of the first such bit from `start` on. At least `end` if there is none before that. */
+function positionOf(bytes: Buffer, bit: number, start: number, end: number): number {
+  const [view, wordCount, otherWord] = [viewOf(bytes), Math.floor(end / WORD_BITS), bit === 1 ? 0 : -1]
+  for (let at = start; ; at += 1) {
+    if (at % WORD_BITS === 0) {
+      let wordAt = at / WORD_BITS
+      while (wordAt < wordCount && view.getInt32(wordAt * WORD_BYTES, true) === otherWord) wordAt += 1
+      at = wordAt * WORD_BITS
+    }
+    if (at >= end || bitAt(bytes, at) === bit) return at
+  }
 }
 
 function find(call: Call, [key = '', bitText, ...options]: readonly string[]): void {
@@ -125,32 +178,38 @@ function find(call: Call, [key = '', bitText, ...options]: readonly string[]): v
   const { bitsIn } = rangeOf(options)
   const length = call.lengthOf(key)
   if (length === undefined) return call.out.integer(bit === 1 ? -1 : 0)
-  const { bytes, end, skipped, start } = readBits(call, key, bitsIn(length))
-  let at = start
-  while (at < end && bitAt(bytes, at) !== bit)
-    at += at % BYTE_BITS === 0 && bytes[at / BYTE_BITS] === (bit === 1 ? 0 : 0xff) ? BYTE_BITS : 1
+  const range = bitsIn(length)
   // Without an end, zeros follow the string.
-  call.out.integer(at < end ? skipped + at : bit === 0 && options.length < 2 && start < end ? skipped + end : -1)
+  let position = bit === 0 && options.length < 2 && range[0] < range[1] ? range[1] : -1
+  const search = ({ bytes, end, skipped, start }: Part): boolean => {
+    const at = positionOf(bytes, bit, start, end)
+    if (at < end) position = skipped + at
+    return at < end
+  }
+  eachPart(call, key, range, search, () => call.out.integer(position))
 }
 
-const OPERATIONS = {
-  AND: (one: number, other: number) => one & other,
-  OR: (one: number, other: number) => one | other,
-  XOR: (one: number, other: number) => one ^ other,
-  NOT: (_one: number, other: number) => ~other,
+function combineWords(name: 'AND' | 'NOT' | 'OR' | 'XOR', words: Int32Array, others: Int32Array): void {
+  for (let at = 0; at < words.length; at += 1) {
+    const one = words[at] ?? 0
+    const other = others[at] ?? 0
+    words[at] = name === 'AND' ? one & other : name === 'OR' ? one | other : name === 'XOR' ? one ^ other : ~other
+  }
 }
 
 function combine(call: Call, [operationText, target = '', ...keys]: readonly string[]): void {
   const name = oneOf(operationText, 'AND', 'OR', 'XOR', 'NOT')
   if (name === 'NOT' && keys.length > 1) fail('ERR BITOP NOT must be called with a single source key.')
   const sources = keys.map((key) => call.string(key) ?? NO_BYTES)
-  const result = Buffer.alloc(
-    sources.reduce((most, { length }) => Math.max(most, length), 0),
-    name === 'AND' ? 0xff : 0,
-  )
-  call.spend((sources.length * result.length) / BYTES_PER_MEMBER)
-  for (const bytes of sources)
-    for (let at = 0; at < result.length; at += 1) result[at] = OPERATIONS[name](result[at] ?? 0, bytes[at] ?? 0)
+  const sizeBytes = sources.reduce((most, { length }) => Math.max(most, length), 0)
+  call.spend((sources.length * sizeBytes) / BYTES_PER_MEMBER)
+  const words = new Int32Array(Math.ceil(sizeBytes / WORD_BYTES)).fill(name === 'AND' ? -1 : 0)
+  const others = new Int32Array(words.length)
+  for (const bytes of sources) {
+    new Uint8Array(others.buffer).fill(0, bytes.length).set(bytes)
+    combineWords(name, words, others)
+  }
+  const result = Buffer.from(words.buffer, 0, sizeBytes)
   call.setString(target, result.length === 0 ? null : result)
   call.out.integer(result.length)
 }

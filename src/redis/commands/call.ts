@@ -52,6 +52,8 @@ export interface Call {
   /** Replies with a string, or with null. */
   text(text: string | undefined): void
   texts(texts: readonly (string | undefined)[]): void
+  /** Ends a read with about `count` members of its collection, or pieces of its string. `write` can be called in later turns. */
+  each<Member>(count: number, members: Iterable<Member>, write: (member: Member) => void): void
 }
 
 /** A thread has its answers at once, and the main thread has to wait for them. */

@@ -74,11 +74,12 @@ export class Hash {
     return this.#hasExpired ? all.filter(([field]) => !this.#isExpired(field)) : all
   }
 
-  entries(): Iterable<Entry> {
-    return this.#collection.details === '' ? this.range() : this.inOrder([...this.fields.range()])
+  /** Whether clients may see another order than that of the tree. */
+  get hasOwnOrder(): boolean {
+    return this.#collection.details !== ''
   }
 
-  /** Like entries(), but only looks at the first `count` fields. */
+  /** In the order that clients see. Only looks at the first `count` fields. */
   *first(count: number): Generator<Entry> {
     const { fields } = this
     const ranks = fields.count > ORDERED_COUNT_MAX ? null : this.#orderOf(fields.count)

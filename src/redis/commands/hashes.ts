@@ -1,12 +1,13 @@
 // The commands for hashes.
 import { addDecimals } from '../../base/decimals.ts'
 import { isInt64 } from '../../base/int64.ts'
+import type { Entry } from '../../collections/tree.ts'
 import { NOT_A_FLOAT } from '../protocol/errors.ts'
 import type { Call } from './call.ts'
 import { command } from './command.ts'
 import type { Commands } from './command.ts'
 import { Hash } from './hash.ts'
-import { keysIn, replyRandom, scan } from './members.ts'
+import { replyRandom, scan } from './members.ts'
 import { bigIntegerOf, fail, floatOf, pairsOf } from './options.ts'
 
 const hashOf = (call: Call, key = ''): Hash => new Hash(call, key)
@@ -17,6 +18,17 @@ function setAll(call: Call, name: string, [key, ...texts]: readonly string[]): n
   const count = hashOf(call, key).set(pairs)
   call.notify('hset', key)
   return count
+}
+
+function replyFields(call: Call, key: string | undefined, kind: 'array' | 'map', write: (entry: Entry) => void): void {
+  const hash = hashOf(call, key)
+  const { fields } = hash
+  call.out[kind](hash.count)
+  if (!hash.hasOwnOrder) return call.each(fields.count, hash.range(), write)
+  const entries: Entry[] = []
+  call.each(fields.count, fields.range(), (entry) => {
+    if (entries.push(entry) === fields.count) hash.inOrder(entries).forEach(write)
+  })
 }
 
 export const HASH_COMMANDS: Commands = {
@@ -64,13 +76,14 @@ export const HASH_COMMANDS: Commands = {
   ),
   HSTRLEN: command(3, 'get', (call, [key, field = '']) => call.out.integer(hashOf(call, key).get(field)?.length ?? 0)),
   HLEN: command(2, 'get', (call, [key]) => call.out.integer(hashOf(call, key).count)),
-  HKEYS: command(2, 'get', (call, [key]) => call.texts(keysIn(hashOf(call, key).entries()))),
-  HVALS: command(2, 'get', (call, [key]) => call.texts(Array.from(hashOf(call, key).entries(), ([, value]) => value))),
-  HGETALL: command(2, 'get', (call, [key]) => {
-    const hash = hashOf(call, key)
-    call.out.map(hash.count)
-    for (const entry of hash.entries()) for (const text of entry) call.text(text)
-  }),
+  HKEYS: command(2, 'get', (call, [key]) => replyFields(call, key, 'array', ([field]) => call.text(field))),
+  HVALS: command(2, 'get', (call, [key]) => replyFields(call, key, 'array', ([, value]) => call.text(value))),
+  HGETALL: command(2, 'get', (call, [key]) =>
+    replyFields(call, key, 'map', ([field, value]) => {
+      call.text(field)
+      call.text(value)
+    }),
+  ),
   HRANDFIELD: command(-2, 'get', (call, [key, ...options]) =>
     replyRandom(call, options, () => hashOf(call, key), { option: 'WITHVALUES', write: (value) => call.text(value) }),
   ),

@@ -203,7 +203,7 @@ export const LIST_COMMANDS: Commands = {
     const list = listOf(call, key)
     const [start, end] = ranksOf(...positions, list.count)
     call.out.array(end - start)
-    for (const [, value] of list.range(start, end)) call.text(value)
+    call.each(end - start, list.range(start, end), ([, value]) => call.text(value))
   }),
   LPOS: command(-3, 'get', findPositions),
 }

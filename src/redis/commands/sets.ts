@@ -20,6 +20,18 @@ function replySet(call: Call, members: string[]): void {
   for (const member of members) call.text(member)
 }
 
+function replyMembers(call: Call, set: Tree): void {
+  const { count } = set
+  if (count === 0 || count > SORTED_COUNT_MAX) {
+    call.out.set(count)
+    return call.each(count, set.range(), ([member]) => call.text(member))
+  }
+  const members: string[] = []
+  call.each(count, set.range(), ([member]) => {
+    if (members.push(member) === count) replySet(call, members)
+  })
+}
+
 const OPERATIONS = {
   *inter(sets) {
     const [smallest, ...others] = sets.toSorted((one, other) => one.count - other.count)
@@ -99,7 +111,7 @@ export const SET_COMMANDS: Commands = {
     call.out.array(members.length)
     for (const member of members) call.out.integer(Number(has(set, member)))
   }),
-  SMEMBERS: command(2, 'get', (call, [key]) => replySet(call, keysIn(setOf(call, key).range()))),
+  SMEMBERS: command(2, 'get', (call, [key]) => replyMembers(call, setOf(call, key))),
   SRANDMEMBER: command(-2, 'get', (call, [key, ...options]) => replyRandom(call, options, () => setOf(call, key))),
   SSCAN: command(-3, 'get', (call, [key, ...options]) => scan(call, options, () => setOf(call, key))),
   SINTER: readCommand('inter'),

@@ -135,9 +135,15 @@ function range(call: Call, args: readonly string[], fixed?: { by: By; isReversed
   const { end, set, start } = find(call, by, args, isReversed)
   const count = offset < 0 ? 0 : Math.min(end - start - offset, limit < 0 ? Number.POSITIVE_INFINITY : limit)
   const from = isReversed ? end - offset - count : start + offset
-  const found = count <= 0 ? [] : [...set.range(from, from + count, isReversed)]
-  if (target === undefined) replyScored(call, found, withScores)
-  else storeScored(call, 'zrangestore', target, found)
+  const found = count <= 0 ? [] : set.range(from, from + count, isReversed)
+  if (target !== undefined) return storeScored(call, 'zrangestore', target, [...found])
+  const isNested = withScores && call.out.version === 3
+  call.out.array(Math.max(0, count) * (withScores && !isNested ? 2 : 1))
+  call.each(Math.max(0, count), found, ([member, score]) => {
+    if (isNested) call.out.array(2)
+    call.text(member)
+    if (withScores) replyScore(call, score)
+  })
 }
 
 const rangeCommand = (by: By, isReversed: boolean): Command =>

@@ -7,12 +7,15 @@ import { Sketch } from './sketch.ts'
 const ALL: More = { keys: [1, -1, 1] }
 /** Even an empty sketch takes about as long as looking at this many members of a collection. */
 const SKETCH_MEMBERS = 256
+/** Merging this many bytes takes about as long as looking at one. */
+const BYTES_PER_MEMBER = 160
 
 function unionOf(call: Call, keys: readonly string[]): Sketch {
   call.spend(SKETCH_MEMBERS)
   const sketch = new Sketch()
   for (const key of new Set(keys)) {
     const stored = call.string(key)
+    call.spend((stored?.length ?? 0) / BYTES_PER_MEMBER)
     if (stored !== undefined) sketch.merge(stored)
   }
   return sketch

@@ -16,7 +16,7 @@ import {
   idOfKey,
   keyOfId,
   ranksOfIds,
-  replyEntries,
+  replyEntry,
   textOfId,
 } from './stream.ts'
 import type { StreamId } from './stream.ts'
@@ -120,10 +120,10 @@ const rangeCommand = (isReversed: boolean): Command =>
     const { collection, entries } = new Stream(call, key)
     if (count === 0 && collection.exists) return call.out.nullArray()
     const [start, end] = ranksOfIds(entries, ...bounds)
-    const found = isReversed
-      ? entries.range(Math.max(start, end - count), end, true)
-      : entries.range(start, Math.min(end, start + count))
-    replyEntries(call, [...found])
+    count = Math.min(count, end - start)
+    const from = isReversed ? end - count : start
+    call.out.array(count)
+    call.each(count, entries.range(from, from + count, isReversed), (entry) => replyEntry(call, entry))
   })
 
 function setId(call: Call, [key, idText, ...options]: readonly string[]): void {
