@@ -9,6 +9,7 @@ const MORE = [
   'programs/cli/files',
   'browser/client-methods',
 ]
+if (process.env['INSI_PROXY'] === 'nginx') USUAL.push('proxies/nginx/*')
 // Some of its single members exceed the default limit of nginx.
 if (process.env['INSI_PROXY'] !== 'nginx') MORE.push('http/clients/cli-collections.long')
 const files = [

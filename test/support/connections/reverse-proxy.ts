@@ -36,7 +36,7 @@ interface Setup extends Required<ProxyOptions> {
 }
 
 const EXAMPLES = path.resolve(import.meta.dirname, '../../../examples/proxies')
-const NODE_LINES = /^ +server node0.*\n.*\n.*\n/m
+const NODE_LINES = /^ +server node0.*\n.*\n.*\n/gm
 
 /** Resolves once a node has responded through the proxy. */
 export async function startProxy(
