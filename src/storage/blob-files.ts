@@ -308,23 +308,32 @@ class NewContent {
     await this.#handle.close()
     await fs.rename(this.#file + UNFINISHED, this.#file)
     this.#isRenamed = true
-    await syncDirectory(path.dirname(this.#file))
-    await writeSums(this.#sumsFile, this.#sums)
+    const sums = writeSums(this.#sumsFile, this.#sums)
+    try {
+      await syncDirectory(path.dirname(this.#file))
+    } finally {
+      await sums
+    }
   }
 
   /** Removes what was written. Call this instead of finish(), or after it has failed. Keeps an older copy, even if it is damaged. */
   async discard(): Promise<void> {
     await this.#handle.close().catch(() => {})
-    await fs.rm(this.#isRenamed ? this.#file : this.#file + UNFINISHED, { force: true })
+    for (const file of this.#isRenamed ? [this.#sumsFile, this.#file] : [this.#file + UNFINISHED])
+      await fs.rm(file, { force: true })
   }
 }
 
 /** Never rejects, because the content can be read without its checksums until restoreChecksums() succeeds. */
-function writeSums(file: string, sums: BlockSummer): Promise<void> {
-  return fs
-    .writeFile(file, sums.encode(), { mode: FILE_MODE, flush: true })
-    .then(() => syncDirectory(path.dirname(file)))
-    .catch(() => {})
+async function writeSums(file: string, sums: BlockSummer): Promise<void> {
+  const handle = await fs.open(file, 'w', FILE_MODE).catch(() => undefined)
+  if (handle === undefined) return
+  // The name may become durable before the bytes, because incomplete checksums count as missing.
+  await Promise.allSettled([
+    handle.writeFile(sums.encode()).then(() => handle.sync()),
+    syncDirectory(path.dirname(file)),
+  ])
+  await handle.close().catch(() => {})
 }
 
 /** Empty if the process ended before the file was complete. */

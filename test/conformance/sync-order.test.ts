@@ -15,6 +15,7 @@ import { ReplaceableLevelStore, removeLeftovers } from '../../src/storage/leveld
 import { NodeDisk } from '../../src/storage/node-disk.ts'
 import { endSetAside, setAside } from '../../src/storage/set-aside.ts'
 import { replaceMethod } from '../sim/replace-method.ts'
+import { eventually } from '../support/eventually.ts'
 import { parse, singleNodeFile } from '../unit/config/cluster-file.ts'
 
 let root: string
@@ -83,14 +84,32 @@ test('an uploaded file and its checksums are durable when it is finished', async
   const content = await (await BlobFiles.open(root)).create('id')
   await content.write([Buffer.from('1')])
   await content.finish()
-  expect(calls).toEqual([
-    'sync the root',
-    'sync the content',
-    'rename',
-    'sync blob-content',
-    'sync the content',
-    'sync blob-sums',
-  ])
+  expect(calls.splice(0, 3)).toEqual(['sync the root', 'sync the content', 'rename'])
+  expect(calls.toSorted()).toEqual(['sync blob-content', 'sync blob-sums', 'sync the content'])
+})
+
+test('the name and the checksums of an uploaded file are synced at the same time', async () => {
+  const content = await (await BlobFiles.open(root)).create('id')
+  const disk = Promise.withResolvers<void>()
+  let waitingCount = 0
+  const restore = replaceMethod(fs.promises, 'open', (original) => async (file, flags, mode) => {
+    const handle = await original(file, flags, mode)
+    replaceMethod(handle, 'sync', (sync) => async () => {
+      waitingCount += 1
+      await disk.promise
+      await sync.call(handle)
+    })
+    return handle
+  })
+  syncBuiltinESMExports()
+  const finished = content.finish()
+  try {
+    await eventually('three syncs wait', () => waitingCount === 3 || undefined)
+  } finally {
+    restore()
+    disk.resolve()
+    await finished
+  }
 })
 
 test('a backup is durable when it is written', async () => {

@@ -79,6 +79,16 @@ test('removing content leaves nothing', async () => {
   ])
 })
 
+test('content whose name cannot be synced leaves nothing', async () => {
+  const file = await files.create('other')
+  const restore = replaceMethod(fs, 'open', (original) => (name, ...rest) => {
+    return name === path.join(root, 'blob-content') ? Promise.reject(new Error('EMFILE')) : original(name, ...rest)
+  })
+  await expect(file.finish().finally(restore)).rejects.toThrow('EMFILE')
+  await file.discard()
+  for (const name of ['blob-content', 'blob-sums']) expect(await readdir(path.join(root, name))).toEqual([ID])
+})
+
 test('a name refers to the new content, even if inode numbers are too large for a JavaScript number', async () => {
   const restore = replaceMethod(fs, 'stat', (original) => {
     return (async (file, options) => {
