@@ -73,6 +73,15 @@ test('an import that reaches the quota continues with the first line of the coll
   expect((await insic('redis LLEN b')).stdout).toBe('4\n')
 })
 
+test('a small collection that is refused leaves its key as it was, and the others are counted', async () => {
+  await insic('import', fileOf(list('b', 'old')))
+  const file = fileOf(list('a', '1'), { key: 'b', type: 'zset', members: [['a', 'high']] }, list('c', '1'))
+  const { code, stderr } = await insic('import', file)
+  expect([code, stderr]).toEqual([1, expect.stringMatching(/^(?=[^]*line 2: key "b")(?=[^]*Imported 2 )/)])
+  expect((await insic('iterate prefix *')).stdout).toBe('a\nb\nc\n')
+  expect((await insic('redis LINDEX b 0')).stdout).toContain('old')
+})
+
 test('an interrupted import leaves no temporary key', async () => {
   const controller = new AbortController()
   const members = Array.from({ length: 100_000 }, (_, at) => [String(at)])
