@@ -3,7 +3,6 @@ import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { parseConfig } from '../src/config/load.ts'
 import * as FIXED from '../src/contract/limits.ts'
-import { JSON_VALUES_MAX, PIPELINE_VALUES_MAX } from '../src/http/request-fields.ts'
 import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from '../src/services/admission/memory/client-memory.ts'
 import { LIMITS, bytes, count } from '../src/services/monitoring/limit-list.ts'
 import type { Limit, Remedy } from '../src/services/monitoring/limit-list.ts'
@@ -19,7 +18,6 @@ nodes: { node0: { publicBinding: 'localhost:1', privateBinding: 'localhost:2', r
 
 /** Limits that an error reports as invalid input, or that refuse nothing. */
 const OTHERS = [
-  ['Values in a JSON body', `${count(JSON_VALUES_MAX)}, or ${count(PIPELINE_VALUES_MAX)} for Redis commands`],
   ['Operations of a batch', count(FIXED.BATCH_COMMANDS_MAX)],
   ['Comparisons of a txn, and operations of each branch', count(FIXED.TXN_OPERATIONS_MAX)],
   ['A page of keys', `${count(FIXED.ITERATE_LIMIT_MAX)} keys, or ${bytes(FIXED.ITERATE_PAGE_BYTES_MAX)}`],

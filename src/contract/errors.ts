@@ -37,7 +37,7 @@ const REPORT_HINT = "Look for the request ID in the node's logs."
 
 export const ERRORS = {
   // Requests
-  INVALID_JSON: entry(400, 'Invalid JSON payload', 'Send one JSON object as the body.'),
+  INVALID_JSON: entry(400, 'Invalid JSON payload', 'Send one JSON object as the body, or an array for Redis commands.'),
   INVALID_FIELD: entry(400, 'A request field is unknown or invalid', "See the route's fields in the API reference."),
   MISSING_FIELD: entry(400, 'A required field is missing', "See the route's fields in the API reference."),
   INVALID_PARAMETER: entry(400, 'Invalid query parameter', "See the route's fields in the API reference."),
@@ -112,7 +112,7 @@ export const ERRORS = {
     'Unsupported content type',
     'Send uncompressed JSON with Content-Type: application/json.',
   ),
-  BODY_TOO_LARGE: entry(413, 'The request body is too large', 'Send a smaller value.'),
+  BODY_TOO_LARGE: entry(413, 'The request body is too large', 'Send less in one request.'),
   HEADERS_TOO_LARGE: entry(431, 'The request line and headers are too large', 'Send long keys in a POST body.'),
   BAD_REQUEST: entry(400, 'Invalid HTTP request', 'Check how the client builds its requests.'),
   REQUEST_TIMEOUT: entry(408, 'The request did not arrive in time', 'Send the request again.', RETRY),

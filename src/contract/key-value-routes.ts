@@ -157,7 +157,7 @@ function reads(noun: Noun) {
       fields: [PREFIX, AFTER_KEY, OFFSET, COUNT, ...SCOPE],
       output: KEY_LISTS[noun],
       meaning:
-        'Lists keys in byte order. The list is null if there are none. A page ends early at 4 MiB of keys. If more keys remain, the `X-Insi-Next-Offset` header has the next offset.',
+        'Lists keys in byte order. The list is null if there are none. A page ends early at 4 MiB of keys. If more keys remain, the response has the header `X-Insi-Next-Offset`. For the next page, send the last key as `after`.',
     }),
     entries: route('read', of, {
       name: `${noun}.entries`,

@@ -113,6 +113,11 @@ export const GUARDED_COMMANDS_MAX = 32_768
 /** Total size of the keys, values and events in one batch or txn, so that it fits into one message between nodes. */
 export const OPERATIONS_BYTES_MAX = 4 * 1024 * 1024
 
+/** Number of values in one JSON body or Redis command over HTTP, including nested ones. */
+export const JSON_VALUES_MAX = 50_000
+/** A list of Redis commands is parsed in steps, so it can have more. Upstash's client merges up to 1,000 calls into one. */
+export const PIPELINE_VALUES_MAX = 250_000
+
 /** Largest JSON body of a batch or txn, unless a single value of maximum length needs more. */
 export const OPERATIONS_BODY_BYTES_MAX = 8 * 1024 * 1024
 /** The replies to the Redis commands of one HTTP request. Some, such as that of XINFO STREAM, cannot have fewer than two members. */

@@ -195,7 +195,11 @@ export const GENERATION_HEADER = 'X-Insi-Generation'
 /** Present if a ranking has left out rows. Rankings have no pages. */
 export const TRUNCATED_HEADER = 'X-Insi-Truncated'
 
-export const OFFSET = optionalField('offset', 'offset', 'How many to skip. Default 0.')
+export const OFFSET = optionalField(
+  'offset',
+  'offset',
+  'How many to skip. Default 0. The request reads all that it skips.',
+)
 export const COUNT = optionalField(
   'limit',
   'count',

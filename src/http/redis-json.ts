@@ -6,9 +6,10 @@ import { hasMoreValues, piecesOfArray } from '../base/json-values.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { decodeBase64 } from '../contract/encoded-value.ts'
 import { insiError } from '../contract/errors.ts'
+import { JSON_VALUES_MAX, PIPELINE_VALUES_MAX } from '../contract/limits.ts'
 import { LONG_TEXT } from './long-answers.ts'
 import type { LongText } from './long-answers.ts'
-import { JSON_VALUES_MAX, PIPELINE_VALUES_MAX, REQUEST_WORDS, isObject, parseJson } from './request-fields.ts'
+import { REQUEST_WORDS, isObject, parseJson, requireFewValues } from './request-fields.ts'
 
 const EXAMPLE = '["SET","user","Alice"]'
 /** Items of replies that are converted before others get a turn. */
@@ -41,10 +42,10 @@ export async function commandsIn(
     })
   if (!isList) return [commandOf(parse(rest), 'The body')]
   const isLong = hasMoreValues(rest, JSON_VALUES_MAX)
-  if (isLong && hasMoreValues(rest, PIPELINE_VALUES_MAX))
-    throw insiError('INVALID_JSON', `${REQUEST_WORDS.invalid}: the body has more than ${PIPELINE_VALUES_MAX} values`)
+  if (isLong) requireFewValues(rest, PIPELINE_VALUES_MAX, REQUEST_WORDS)
   const commands: Buffer[][] = []
   for (const piece of isLong ? piecesOfArray(rest, ITEMS_PER_TURN) : [rest]) {
+    if (isLong) requireFewValues(piece, JSON_VALUES_MAX, REQUEST_WORDS, 'a command')
     const json = parse(piece)
     if (!Array.isArray(json) || (isLong && json.length === 0))
       throw insiError('INVALID_FIELD', `The body must be an array of commands, such as [${EXAMPLE}]`)

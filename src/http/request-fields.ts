@@ -6,15 +6,10 @@ import type { InsiError, LimitName } from '../base/errors.ts'
 import { hasMoreValues } from '../base/json-values.ts'
 import { memberFinder } from '../base/member-finder.ts'
 import { insiError } from '../contract/errors.ts'
-import { STREAM_FILTERS_MAX } from '../contract/limits.ts'
+import { JSON_VALUES_MAX, STREAM_FILTERS_MAX } from '../contract/limits.ts'
 import type { RequestContext } from './context.ts'
 import { queryNames, queryOf, queryValue, queryValues } from './query.ts'
 import { rawMember } from './raw-member.ts'
-
-/** Number of values in one JSON body, including nested ones. */
-export const JSON_VALUES_MAX = 50_000
-/** A list of Redis commands is parsed in steps, so it can have more. Upstash's client merges up to 1,000 calls into one. */
-export const PIPELINE_VALUES_MAX = 250_000
 
 /** Texts for a route's error messages about its fields. Fixed for compatibility, because clients search for them. */
 export interface FieldWords {
@@ -149,15 +144,22 @@ export function invalidField(fields: Fields, name: string, reason: string, limit
   return insiError('INVALID_FIELD', `${fields.words.invalid}: "${name}" ${reason}`)
 }
 
+export function requireFewValues(json: Buffer, countMax: number, words: FieldWords, subject = 'the body'): void {
+  if (hasMoreValues(json, countMax))
+    throw new LimitError(
+      'jsonValues',
+      'BODY_TOO_LARGE',
+      `${words.invalid}: ${subject} has more than ${countMax} values`,
+    )
+}
+
 /** `source` is the JSON of a value that is not an object or an array. */
 type Reviver = (key: string, value: unknown, context?: { readonly source?: string }) => unknown
 
 export function parseJson(body: Buffer, words: FieldWords, reviver?: Reviver): unknown {
   // If invalid bytes were silently replaced, the stored data would differ from what was sent.
   if (!isUtf8(body)) throw insiError('INVALID_JSON', `${words.invalid}: the body is not UTF-8`)
-  if (hasMoreValues(body, JSON_VALUES_MAX)) {
-    throw insiError('INVALID_JSON', `${words.invalid}: the body has more than ${JSON_VALUES_MAX} values`)
-  }
+  requireFewValues(body, JSON_VALUES_MAX, words)
   try {
     return JSON.parse(body.toString('utf8'), reviver)
   } catch (error) {

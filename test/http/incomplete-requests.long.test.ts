@@ -4,6 +4,7 @@ import {
   ARRIVING_BYTES_PER_TENANT_MAX,
   BATCH_COMMANDS_MAX,
   UNREAD_BYTES_PER_TENANT_MAX,
+  JSON_VALUES_MAX,
 } from '../../src/contract/limits.ts'
 import { SMALL_BODY_BYTES_MAX } from '../../src/http/middleware/body.ts'
 import type { LogFields } from '../../src/base/log.ts'
@@ -12,7 +13,6 @@ import { eventually } from '../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import { useSteadyTime } from '../support/steady-time.ts'
 import { UNFINISHED_HEADERS_BYTES_MAX } from '../../src/http/connection-guard.ts'
-import { JSON_VALUES_MAX } from '../../src/http/request-fields.ts'
 import { LOGGED_PATH_CHARS_MAX } from '../../src/http/middleware/observe.ts'
 
 /** The limits grow with this option. */
@@ -128,7 +128,7 @@ test('a body with a huge number of small values is refused before it is parsed',
   const publish = (data: string) =>
     node.call('public', '/db/api/v1/events', { token: ROOT_KEY, body: `{"topic":"t","data":${data}}` })
   expect((await publish(`[${'[],'.repeat(JSON_VALUES_MAX)}0]`)).json()).toMatchObject({
-    error_type: 'INVALID_JSON',
+    error_type: 'BODY_TOO_LARGE',
     message: expect.stringContaining(`more than ${JSON_VALUES_MAX} values`),
   })
   // Text does not count as structure, whatever it looks like.

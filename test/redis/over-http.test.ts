@@ -176,7 +176,7 @@ describe('the libraries of Upstash', () => {
 
   test('a pipeline can be empty, but not endless or malformed', async () => {
     for (const path of ['/pipeline', '/multi-exec']) expect(await post(path, [])).toEqual([200, []])
-    expect(await post('/pipeline', `[${'["PING"],'.repeat(125_000)}["PING"]]`)).toEqual([400, failure('250000')])
+    expect(await post('/pipeline', `[${'["PING"],'.repeat(125_000)}["PING"]]`)).toEqual([413, failure('250000')])
     expect((await post('/pipeline', `[${`["DEL"${',1'.repeat(30_000)}],`.repeat(2)}]`))[0]).toBe(400)
   })
 

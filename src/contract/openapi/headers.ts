@@ -54,7 +54,7 @@ export const RESPONSE_HEADERS: Meanings = {
   [REVISION_HEADER.name]: 'The revision of the write. After `REVISION_MISMATCH`, the current one of the key.',
   [EVENTS.publish.header.name]: 'The ID of the published event.',
   'X-Insi-Since': 'The position after which the stream starts.',
-  [NEXT_OFFSET_HEADER]: 'Only if more keys remain: the `offset` of the next page.',
+  [NEXT_OFFSET_HEADER]: 'Only if more keys remain: the `offset` of the next page. `after` is faster.',
   [TRUNCATED_HEADER]: '`true` if an `activity` list may have more rows than were sent.',
   ...DOWNLOAD_HEADERS,
   ...UPLOAD_HEADERS,

@@ -5,11 +5,15 @@ import type { Clock } from '../../base/clock.ts'
 import { LimitError } from '../../base/errors.ts'
 import { countValues } from '../../base/json-values.ts'
 import { insiError } from '../../contract/errors.ts'
-import { BODY_DISCARD_BYTES_MAX, OPERATIONS_BODY_BYTES_MAX } from '../../contract/limits.ts'
+import {
+  BODY_DISCARD_BYTES_MAX,
+  JSON_VALUES_MAX,
+  OPERATIONS_BODY_BYTES_MAX,
+  PIPELINE_VALUES_MAX,
+} from '../../contract/limits.ts'
 import type { ByteBudget, HeldBytes } from '../../services/admission/memory/byte-budget.ts'
 import type { Middleware, RequestContext } from '../context.ts'
 import { joined } from '../joined-bytes.ts'
-import { JSON_VALUES_MAX, PIPELINE_VALUES_MAX } from '../request-fields.ts'
 
 export const SMALL_BODY_BYTES_MAX = 16 * 1024
 

@@ -215,6 +215,14 @@ export const LIMITS = {
     effect: '`BODY_TOO_LARGE`. It also grows with `limits.valueSizeMax`',
     isCauseOf: error('BODY_TOO_LARGE'),
   },
+  jsonValues: {
+    reason: 'size',
+    name: 'limit on the values in a JSON body',
+    size: () =>
+      `${count(FIXED.JSON_VALUES_MAX)}, or ${count(FIXED.PIPELINE_VALUES_MAX)} in a list of Redis commands with at most ${count(FIXED.JSON_VALUES_MAX)} each`,
+    remedy: 'none',
+    effect: '`BODY_TOO_LARGE`',
+  },
   operations: {
     reason: 'size',
     name: 'size limit for the operations of a batch or txn',

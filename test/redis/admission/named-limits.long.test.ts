@@ -141,3 +141,15 @@ test.each<[LimitKey, string, object | undefined, string?]>([
   const answer = await node.http.call('public', `/db/api/v1/${path}`, { token: key, ...(body && { body }) })
   expectNamed(limit, JSON.stringify(answer.json()))
 })
+
+test.each([
+  ['/', 'the body has more than 50000', ['DEL', ...words(50_000)]],
+  ['/pipeline', 'a command has more than 50000', [['PING'], ['DEL', ...words(50_000)]]],
+  ['/pipeline', 'the body has more than 250000', words(6).map(() => ['DEL'].concat(words(45_000)))],
+  ['/db/api/v1/events', 'the body has more than 50000', { topic: 'a', data: words(50_000) }],
+])('%s says that %s values', async (path, message, body) => {
+  await start()
+  const answer = await node.http.call('public', path, { token: key, body })
+  expect([answer.status, answer.text]).toEqual([413, expect.stringContaining(message)])
+  expectNamed('jsonValues', answer.text)
+})
