@@ -94,7 +94,8 @@ export async function writeTogether(
 }
 
 /** Whether no limit can reject a part of the command, or let a later command overtake it. */
-function isIndependent({ context, plan }: Request, _at: number, all: readonly Request[]): boolean {
+function isIndependent({ context, plan, transaction }: Request, _at: number, all: readonly Request[]): boolean {
+  if (transaction !== undefined) return false
   const operations = plan?.operations ?? []
   return operations.every((one) => {
     // The cache and the log each have their own limit for a commit.

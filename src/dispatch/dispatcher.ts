@@ -25,16 +25,16 @@ import { mayBeLoad, waitedForLog } from '../services/requests/backpressure.ts'
 import { SessionAdmission } from './admit.ts'
 import { runBlocking } from './blocking.ts'
 import { isDirect, isSizeRefusal, writeDirectly } from './direct-write.ts'
-import { prepareTransaction, runTransaction } from './exec.ts'
+import { prepareTransaction, prepareWhole, requireQueueable, runTransaction } from './exec.ts'
 import { auditFlushes, runFlush } from './flushes.ts'
-import { firstRunOf, groupAt, isGroupable } from './groups.ts'
+import { firstRunOf, groupAt, takeArrived } from './groups.ts'
+import type { Arrived } from './groups.ts'
 import { isIoredisLogin, isSubscribing, mayBeIoredis, turnIoredisAway } from './ioredis-login.ts'
 import { jobOf, replyOf, runJobs } from './job.ts'
-import { untilCostlyRead } from './joined-reads.ts'
 import { readLocally } from './local-read.ts'
 import { Meter } from './meter.ts'
 import { Regrouping } from './regrouping.ts'
-import { REPLY_BYTES_AT_ONCE, contextOf, isIdempotent, onlyReads, prepare, requireDatabase } from './request.ts'
+import { REPLY_BYTES_AT_ONCE, answerWith, commandsOf, contextOf, isIdempotent, onlyReads, prepare } from './request.ts'
 import type { DispatchContext, Reply, Request } from './request.ts'
 import { storedListsOf } from './stored-lists.ts'
 import { track } from './tracking.ts'
@@ -50,8 +50,9 @@ type Args = readonly Buffer[]
 
 const accessOf = (request: Request) => (onlyReads(request) ? 'get' : request.command.access)
 const needsReader = (request: Request): boolean => onlyReads(request) || request.command.list !== undefined
-const repeatsItself = ({ args, command }: Request): boolean =>
-  command.serve !== undefined || waitOf(command, args) !== null
+const repeatsItself = ({ args, command, transaction }: Request): boolean =>
+  transaction === undefined && (command.serve !== undefined || waitOf(command, args) !== null)
+const usesNoData = ({ command, transaction }: Request): boolean => command.access === null && transaction === undefined
 const isEvent = ({ command }: Request): boolean => command.access === 'publish'
 
 export class Dispatcher implements Dispatching {
@@ -61,6 +62,10 @@ export class Dispatcher implements Dispatching {
   readonly #meter: Meter
   #regrouping: Regrouping | undefined
   #answerCount = 0
+  /** The commands that take no path, such as PING, by the request whose reply they follow. */
+  #bystanders: Map<Request, Request[]> | undefined
+  /** The whole transaction that only lacks the reply to its EXEC. */
+  #opened: Request | undefined
   /** A command gets no reply, so the following ones must not get any either. */
   #isSilent = false
   /** Why no more commands of this connection run. */
@@ -89,19 +94,18 @@ export class Dispatcher implements Dispatching {
     this.#meter.arrivedMs = connection.arrivedMs
     if (connection.deps.services.health.isLeaderless) this.#turnAway(insiError('NO_LEADER'))
     const isOrdinary = connection.isLoggedIn && !connection.isSubscriber && !connection.transaction.isOpen
-    if (received instanceof Error || !mayGroup || !isOrdinary || !isGroupable(received))
-      return this.#answerOne(received)
-    const group = [received, ...connection.following(isGroupable)]
+    if (received instanceof Error || !mayGroup || !isOrdinary) return this.#answerOne(received)
+    const group = takeArrived(connection, received)
+    if (group.length === 0) return this.#answerOne(received)
     const wanted = this.#regrouping?.next(group.length)
     // A read at the start needs no commit.
     if (!wanted || COMMANDS.get(word(received[0]))?.access === 'get') return this.#run(group, true)
     return this.#fill(group, wanted.count, wanted.untilMs).then(() => this.#run(group, true))
   }
 
-  async #fill(group: Args[], count: number, untilMs: number): Promise<void> {
+  async #fill(group: Arrived[], count: number, untilMs: number): Promise<void> {
     const connection = this.#connection
-    while (group.length < count && (await connection.moreData(untilMs)))
-      group.push(...connection.following(isGroupable))
+    while (group.length < count && (await connection.moreData(untilMs))) group.push(...takeArrived(connection))
     this.#regrouping?.onWaited(group.length >= count)
   }
 
@@ -117,13 +121,7 @@ export class Dispatcher implements Dispatching {
       this.#meter.onAdmitted()
       if (connection.tracker !== null) await track(connection.tracker, requests, true)
       this.#holdOwnMessages(requests)
-      // An AUTH changes who would be charged.
-      const runOwn = (args: Args) => {
-        connection.ticket.end()
-        return this.#settle().then(() => new Dispatcher(connection, this.#jobs).#runOne(args))
-      }
-      const onFailed = (runningMs: number): void => this.#meter.onFailedTransaction(requests, runningMs)
-      await this.#despiteLoad(() => runTransaction(this.#context, requests, runOwn, onFailed))
+      await this.#despiteLoad(() => runTransaction(this.#context, requests, this.#runOwn))
       // CLIENT TRACKING runs after the transaction's reads.
       const { tracker } = connection
       if (tracker !== null && requests.some(({ command }) => command.fullName === 'client|tracking'))
@@ -131,6 +129,19 @@ export class Dispatcher implements Dispatching {
     } finally {
       transaction.end()
     }
+  }
+
+  /** An AUTH changes who would be charged. */
+  readonly #runOwn = (args: Args): Promise<void> => {
+    this.#connection.ticket.end()
+    return this.#settle().then(() => new Dispatcher(this.#connection, this.#jobs).#runOne(args))
+  }
+
+  readonly #runAlone = async (request: Request): Promise<void> => {
+    const queued = this.#open(request, null)
+    await runTransaction({ ...this.#context, answer: this.#write }, queued, this.#runOwn)
+    this.#meter.count(request)
+    this.#onAnswered(request)
   }
 
   async compile(text: Buffer): Promise<Buffer> {
@@ -157,10 +168,7 @@ export class Dispatcher implements Dispatching {
       }
       if (!isQueued) return await this.#runOne(args)
       if (this.#outage !== null) throw this.#outage
-      const entry = lookUp(args)
-      if (entry.fullName === 'client|reply')
-        throw new RedisError("ERR Command 'client|reply' not allowed inside a transaction")
-      requireDatabase(connection, entry)
+      requireQueueable(connection, args)
       transaction.add(name, args)
       out.status('QUEUED')
     } catch (error) {
@@ -176,15 +184,18 @@ export class Dispatcher implements Dispatching {
   }
 
   /** Answers all commands, unless the connection ends. Steps that rarely wait return no promise, because every `await` slows down a GET. */
-  async #run(all: readonly Args[], needsCaller: boolean): Promise<void> {
+  async #run(all: readonly Arrived[], needsCaller: boolean): Promise<void> {
     const connection = this.#connection
     const meter = this.#meter
     const checked = needsCaller ? this.#checkCaller() : null
     const refusal = checked instanceof Promise ? await meter.checkingKey(checked) : checked
     const context = contextOf(connection)
-    const requests = all.map((args) => prepare(connection, args, context))
-    if (connection.tracker !== null) await track(connection.tracker, requests)
-    this.#holdOwnMessages(requests)
+    const prepared = all.map((one) =>
+      'exec' in one ? prepareWhole(connection, one, context) : prepare(connection, one, context),
+    )
+    if (connection.tracker !== null) await track(connection.tracker, prepared)
+    this.#holdOwnMessages(prepared)
+    const requests = prepared.length === 1 ? prepared : this.#withoutBystanders(prepared, refusal)
     let admittedCount = 0
     let refusedEnd = refusal === null ? 0 : requests.length
     for (this.#answerCount = 0; this.#answerCount < requests.length && !connection.hasQuit;) {
@@ -200,10 +211,13 @@ export class Dispatcher implements Dispatching {
         if (error) throw error
         if (connection.isClosed && group.every(needsReader)) throw closedError()
         const isResumed = start < admittedCount
-        const admitted = this.#takeRateTokens(isResumed ? requests.slice(admittedCount, end) : group, isResumed)
+        const admitted = this.#takeRateTokens(
+          commandsOf(isResumed ? requests.slice(admittedCount, end) : group),
+          isResumed,
+        )
         if (admitted !== undefined) await admitted
         admittedCount = Math.max(admittedCount, end)
-        const entered = this.#enterQueue(group)
+        const entered = this.#enterQueue(commandsOf(group))
         if (entered !== undefined) await entered
         await this.#sendOnItsPath(group)
       } catch (error) {
@@ -221,13 +235,28 @@ export class Dispatcher implements Dispatching {
       this.#admission.end()
       meter.end()
     }
+    this.#bystanders = this.#opened = undefined
     if (this.#owed !== null) await this.#settle()
+  }
+
+  /** A command that uses no data, or whose error is already known, only has to keep its place among the replies. */
+  #withoutBystanders(all: readonly Request[], refusal: Error | null): Request[] {
+    const requests: Request[] = []
+    for (const one of all) {
+      const last = requests.at(-1)
+      if (last !== undefined && (usesNoData(one) || (one.error !== null && refusal === null)))
+        if (this.#bystanders?.has(last)) this.#bystanders.get(last)?.push(one)
+        else (this.#bystanders ??= new Map<Request, Request[]>()).set(last, [one])
+      else requests.push(one)
+    }
+    return requests
   }
 
   /** A client gets the reply to PUBLISH before its own message. */
   #holdOwnMessages(requests: readonly Request[]): void {
     const mayPublish = ({ command }: Request): boolean => command.access === 'publish' || command.script !== undefined
-    if (this.#connection.subscriptions.count > 0 && requests.some(mayPublish)) this.#connection.holdMessages()
+    if (this.#connection.subscriptions.count > 0 && commandsOf(requests).some(mayPublish))
+      this.#connection.holdMessages()
   }
 
   /** Null if the connection may still use its key. */
@@ -271,9 +300,11 @@ export class Dispatcher implements Dispatching {
     if (requests.length === 1) return requests
     // A pipeline that has begun needs regular replies, or its client gives up and sends all of it again.
     const hasBegun = start > 0 || this.#connection.isInPipeline
-    const whole = groupAt(requests, start, hasBegun ? ratePerSecondOf(this.#connection) : Infinity)
-    const group = whole.some(isEvent) && hasZeroRate(this.#connection) ? firstRunOf(whole, isEvent) : whole
-    return group.findIndex(onlyReads) > 0 ? untilCostlyRead(this.#connection, group) : group
+    const connection = this.#connection
+    // A rate of 0 must only refuse its own kind.
+    const isMixed = hasZeroRate(connection) && commandsOf(requests).some(isEvent)
+    const rest = isMixed ? firstRunOf(requests.slice(start), isEvent) : requests
+    return groupAt(connection, rest, isMixed ? 0 : start, hasBegun ? ratePerSecondOf(connection) : Infinity)
   }
 
   /** Waits for the rate limits. If a group has stopped halfway, or many replies are waiting, the client first has to read those. */
@@ -301,10 +332,12 @@ export class Dispatcher implements Dispatching {
     const first = must(group[0], 'a group is not empty')
     const { args, command, context } = first
     if (command.access === 'deleteRange') return runFlush(this.#context, first)
-    if (command.serve ?? command.list) return this.#serve(first)
-    if (command.access === null) return this.#reply(first, [])
+    if (first.transaction === undefined) {
+      if (command.serve ?? command.list) return this.#serve(first)
+      if (command.access === null) return this.#reply(first, [])
+    } else if (group.length === 1) return this.#runAlone(first)
     const dispatchContext = this.#context
-    if (context.space === 'cache' && command.wait !== undefined && isForWorkers(command))
+    if (context.space === 'cache' && group.some((one) => one.command.wait !== undefined && isForWorkers(one.command)))
       this.#connection.deps.services.cachedQueues.note(dispatchContext.caller.tenantId, context.number)
     const wait = waitOf(command, args)
     if (wait !== null) this.#meter.onBlocking(first)
@@ -353,13 +386,63 @@ export class Dispatcher implements Dispatching {
       despiteLoad: this.#despiteLoad,
       answer: this.#reply,
       report: this.#report,
+      onFailedTransaction: this.#onFailedTransaction,
+      runAlone: this.#runAlone,
     }
   }
 
   readonly #reply = (request: Request, reply: Reply, report?: CommandReport): void => {
-    const { out } = this.#connection
+    this.#write(request, reply, report)
+    this.#onAnswered(request)
+  }
+
+  #onAnswered(request: Request): void {
     this.#answerCount += 1
+    const bystanders = this.#bystanders?.get(request)
+    if (bystanders === undefined) return
+    for (const one of bystanders) {
+      this.#connection.lastCommand = one.command.fullName
+      this.#write(one, this.#outage ?? one.error ?? [])
+    }
+  }
+
+  /** Answers what comes before the EXEC of a whole transaction, unless that has happened. Returns the queued commands. */
+  #open(request: Request, error: Error | null): readonly Request[] {
+    const { out } = this.#connection
+    const { multi, queued } = must(request.transaction, 'it is a transaction')
+    if (this.#opened === request) return queued
+    this.#opened = request
+    if (error !== null) for (const one of [multi, ...queued]) this.#write(one, error)
+    else {
+      out.status('OK')
+      this.#meter.count(multi)
+      for (const _ of queued) out.status('QUEUED')
+    }
+    return queued
+  }
+
+  #writeTransaction(request: Request, reply: Exclude<Reply, Buffer | Error>): void {
+    const connection = this.#connection
+    const queued = this.#open(request, null)
+    connection.out.array(queued.length)
+    connection.isInReply = true
+    if (!('replies' in reply)) answerWith({ answer: this.#write }, queued, reply)
+    else
+      for (const [at, one] of queued.entries())
+        this.#write(one, must(reply.replies[at], 'it has run'), reply.reports?.[at])
+    connection.isInReply = false
+    this.#meter.count(request)
+  }
+
+  readonly #write = (request: Request, reply: Reply, report?: CommandReport): void => {
+    const { out } = this.#connection
     if (this.#isSilent) return
+    if (request.transaction !== undefined && reply instanceof Error) this.#open(request, this.#outage)
+    if (
+      !(reply instanceof Error || Buffer.isBuffer(reply)) &&
+      (request.transaction !== undefined || 'replies' in reply)
+    )
+      return this.#writeTransaction(request, reply)
     try {
       if (reply instanceof Error) throw reply
       if (Buffer.isBuffer(reply)) out.raw(reply)
@@ -421,6 +504,9 @@ export class Dispatcher implements Dispatching {
     if (!(error instanceof InsiError) || error.code !== 'OUTCOME_UNKNOWN' || !client.canReconnect) return false
     return command.wait !== undefined || deps.replicator.status().leader === null
   }
+
+  readonly #onFailedTransaction = (queued: readonly Request[], runningMs: number): void =>
+    this.#meter.onFailedTransaction(queued, runningMs)
 
   readonly #report = ({ eventCount, flushedAfter, flushedBits, operationCount }: Outcome): void => {
     const owed = (this.#owed ??= { dataCount: 0, eventCount: 0, flushedBits: 0, flushedAfter: 0 })

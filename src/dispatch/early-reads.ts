@@ -7,10 +7,11 @@ import type { RedisConnection } from '../redis/session/connection.ts'
 import { placeId } from '../state/claims.ts'
 import { readFetched } from '../state/fetching.ts'
 import { BriefReads } from './brief-reads.ts'
-import { REPLY_BYTES_MAX } from './joined-reads.ts'
 import { onlyReads, placesOfReads } from './request.ts'
 import type { Request } from './request.ts'
 
+/** A reply up to this size is not worth watching its keys. */
+const REPLY_BYTES_MAX = 1024
 const WATCHED_COUNT_MAX = 256
 /** A key that has changed is probably busy, and each miss costs a trip to the leader. */
 const SKIPPED_COUNT = 64

@@ -5,6 +5,8 @@ import { BRIEF_KEYS_MAX, OWN_REPLY_BYTES_MAX } from '../contract/limits.ts'
 import type { Job, JobCommand, JobPart, Outcome } from '../executor/formats.ts'
 import { keyNamesOf } from '../redis/commands/command.ts'
 import { compareOf, isRead } from '../redis/commands/plan.ts'
+import type { PlanContext } from '../redis/commands/plan.ts'
+import { lookUp } from '../redis/commands/table.ts'
 import { databaseNumberOf, placesOf, word } from '../redis/protocol/arguments.ts'
 import { RedisError, isRefusal } from '../redis/protocol/errors.ts'
 import { channelOf } from '../redis/protocol/messages.ts'
@@ -17,9 +19,19 @@ import { isRenewal } from '../services/requests/caller.ts'
 import type { SessionAdmission } from './admit.ts'
 import { isDirect, writeTogether } from './direct-write.ts'
 import { noteMiss, readEarly } from './early-reads.ts'
-import { jobOf, partOrErrorOf, reportOf, withReceivers } from './job.ts'
+import { jobOf, partOrErrorOf, reportOf, runningMsOf, withReceivers } from './job.ts'
 import { readAll, readInThread } from './local-read.ts'
-import { answerWith, authorizeCommand, contextOf, isIdempotent, isLong, operationsOf, prepare } from './request.ts'
+import {
+  answerWith,
+  authorizeCommand,
+  contextOf,
+  isIdempotent,
+  isLong,
+  operationsOf,
+  placesOfReads,
+  prepare,
+  requireDatabase,
+} from './request.ts'
 import type { DispatchContext, Request } from './request.ts'
 
 /** Others get a turn after this many replies. */
@@ -33,9 +45,40 @@ const NONE = [] as const
 /** What a command adds to the job. Null if it only concerns the connection. */
 type Part = JobPart | Error | null
 type RunOwn = (args: readonly Buffer[]) => Promise<void>
-type OnFailed = (runningMs: number) => void
+
+/** One that has arrived from MULTI to EXEC. It is brief, watches no keys, and all its commands can be queued. */
+export interface WholeTransaction {
+  readonly multi: readonly Buffer[]
+  readonly queued: readonly (readonly Buffer[])[]
+  readonly exec: readonly Buffer[]
+}
 
 const usesData = ({ command }: Request): boolean => command.access !== null && command.serve === undefined
+
+/** Whether the error of a queued command keeps all the others from running. */
+const refusesAll = (request: Request): boolean =>
+  request.error !== null && usesData(request) && (request.error instanceof InsiError || isRefusal(request.error))
+
+/** Throws the error that breaks a transaction. */
+export function requireQueueable(connection: RedisConnection, args: readonly Buffer[]): void {
+  const entry = lookUp(args)
+  if (entry.fullName === 'client|reply')
+    throw new RedisError("ERR Command 'client|reply' not allowed inside a transaction")
+  requireDatabase(connection, entry)
+}
+
+/** As one request, which no group can cut in two. */
+export function prepareWhole(connection: RedisConnection, whole: WholeTransaction, context: PlanContext): Request {
+  const queued = whole.queued.map((args) => prepare(connection, args, context))
+  const plan = queued.every(isDirect) ? { operations: operationsOf(queued), reply: () => {} } : null
+  return {
+    ...prepare(connection, whole.exec, context),
+    plan,
+    places: plan === null ? placesOfReads(queued) : NONE,
+    error: queued.find(refusesAll)?.error ?? null,
+    transaction: { multi: prepare(connection, whole.multi, context), queued },
+  }
+}
 
 /** A command of a long transaction without its plan, which would need much more memory. It is also its own part of the job. */
 class LeanRequest implements Request, JobCommand {
@@ -70,7 +113,7 @@ export async function prepareTransaction(connection: RedisConnection, admission:
     const args = argsOf(queued)
     const request = prepare(connection, args, context)
     const { command, error } = request
-    if (error !== null && usesData(request) && (error instanceof InsiError || isRefusal(error))) throw error
+    if (error !== null && refusesAll(request)) throw error
     if (command.name === 'SELECT') context = contextOf(connection, numberOr(args[1], context.number))
     // A commit belongs to one API key, so the commands after it would use the data of the previous one.
     const mayLogIn = error === null && command.serve !== undefined
@@ -101,21 +144,20 @@ async function authorizeLong(connection: RedisConnection, request: Request): Pro
   }
 }
 
-/** Writes the reply to EXEC. `runOwn` runs a command that uses no data. `onFailed` is called if its job fails as a whole. */
+/** Writes the reply to EXEC. `runOwn` runs a command that uses no data. */
 export async function runTransaction(
   context: DispatchContext,
   requests: readonly Request[],
   runOwn: RunOwn,
-  onFailed: OnFailed,
 ): Promise<void> {
   const { caller, connection } = context
   const { deps, out, transaction } = connection
   const { watched } = transaction
   if (watched.length > 0 && (await transaction.hasNewKeys(caller))) return out.nullArray()
-  if (!requests.every(isDirect)) return runAsJob(context, requests, runOwn, onFailed)
+  if (!requests.every(isDirect)) return runAsJob(context, requests, runOwn)
   const operations = operationsOf(requests)
   if (operations.length > BRIEF_KEYS_MAX || (isIdempotent(connection) && !operations.every(isRead)))
-    return runAsJob(context, requests, runOwn, onFailed)
+    return runAsJob(context, requests, runOwn)
   const outcome =
     watched.length === 0 && operations.every(isRead)
       ? await deps.services.transactions.read(caller, operations, (read) => ({
@@ -123,13 +165,13 @@ export async function runTransaction(
           results: readAll(operations, read),
         }))
       : await writeTogether(context, operations, watched.map(compareOf))
-  if (!outcome?.results) return runAsJob(context, requests, runOwn, onFailed)
+  if (!outcome?.results) return runAsJob(context, requests, runOwn)
   if (!outcome.succeeded) return out.nullArray()
   out.array(requests.length)
   answerWith(context, requests, outcome.results)
 }
 
-async function runAsJob(...[context, requests, runOwn, onFailed]: Parameters<typeof runTransaction>): Promise<void> {
+async function runAsJob(...[context, requests, runOwn]: Parameters<typeof runTransaction>): Promise<void> {
   const { deps, out, transaction } = context.connection
   const parts = await partsOf(context, requests)
   const hasKey = isIdempotent(context.connection)
@@ -145,7 +187,7 @@ async function runAsJob(...[context, requests, runOwn, onFailed]: Parameters<typ
   const send = (some: readonly JobPart[], watched: Job['watched']): Promise<Outcome> => {
     const job = jobOf(context, some, { version, watched })
     return (isLocal ? readInThread(context, job) : context.jobs.run(job)).catch((error: unknown) => {
-      onFailed(sent.reduce((sumMs, part) => sumMs + (reportOf(part)?.runningMs ?? 0), 0))
+      context.onFailedTransaction(requests, runningMsOf(sent))
       throw error
     })
   }

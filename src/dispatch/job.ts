@@ -12,42 +12,65 @@ import { NO_SCRIPT, RedisError, isUnavailable } from '../redis/protocol/errors.t
 import { isError } from '../redis/protocol/reply-writer.ts'
 import { requiringSame } from '../services/requests/idempotency.ts'
 import { accepted } from '../state/commands/commands.ts'
+import type { CommandResult } from '../state/commands/commands.ts'
 import { REPLY_BYTES_AT_ONCE, isIdempotent } from './request.ts'
-import type { DispatchContext, Reply, Request } from './request.ts'
+import type { DispatchContext, Request } from './request.ts'
 
 const NO_BYTES = Buffer.alloc(0)
 
-/** Answers the first requests. */
+/** Answers the first requests. Each is one job. */
 export async function runJobs(context: DispatchContext, requests: readonly Request[]): Promise<void> {
   const { answer, connection, jobs, report } = context
-  const parts: (JobPart | Error)[] = []
-  for (const one of requests) parts.push(await partOrErrorOf(context, one))
+  const allParts: (JobPart | Error)[][] = []
+  for (const request of requests) {
+    const parts = []
+    for (const one of request.transaction?.queued ?? [request]) parts.push(await partOrErrorOf(context, one))
+    allParts.push(parts)
+  }
   let isCut = false
   const isWanted = (): boolean => !isCut && !connection.hasQuit
-  const running = parts.map((part) =>
-    part instanceof Error ? part : jobs.run({ ...jobOf(context, [part]), isWanted }).catch(asError),
+  const running = allParts.map((parts, at) =>
+    parts[0] instanceof Error && requests[at]?.transaction === undefined
+      ? parts[0]
+      : jobs.run({ ...jobOf(context, parts.filter(isPart)), isWanted }).catch(asError),
   )
   for (const request of requests) {
-    const part = parts.shift()
+    const parts = must(allParts.shift(), 'each request has parts')
+    const queued = request.transaction?.queued
     // Each reply is written and forgotten as soon as possible, because it can be large.
     const outcome = await must(running.shift(), 'each request has a job')
     if (outcome === UNWANTED) break
     if (outcome instanceof Error) {
       isCut ||= isUnavailable(outcome)
-      answer(request, outcome, reportOf(part))
-    } else {
-      report(outcome)
-      answer(request, withReceivers(request, replyOf(outcome)), reportOf(part))
-      isCut ||= connection.out.sizeBytes > REPLY_BYTES_AT_ONCE
+      if (queued !== undefined) context.onFailedTransaction(queued, runningMsOf(parts))
+      answer(request, outcome, queued === undefined ? reportOf(parts[0]) : undefined)
+      continue
     }
+    report(outcome)
+    if (queued === undefined) answer(request, withReceivers(request, replyOf(outcome)), reportOf(parts[0]))
+    else answer(request, { replies: repliesOf(queued, parts, outcome), reports: parts.map(reportOf) })
+    isCut ||= connection.out.sizeBytes > REPLY_BYTES_AT_ONCE
   }
 }
+
+const isPart = (part: JobPart | Error): part is JobPart => !(part instanceof Error)
+
+function repliesOf(queued: readonly Request[], parts: readonly (JobPart | Error)[], { replies }: Outcome) {
+  const left = must(replies ?? undefined, 'it has watched no keys').values()
+  return queued.map((one, at) => {
+    const part = parts[at]
+    return part instanceof Error ? part : withReceivers(one, must(left.next().value, 'it has a reply'))
+  })
+}
+
+export const runningMsOf = (parts: readonly (JobPart | Error)[]): number =>
+  parts.reduce((sumMs, part) => sumMs + (reportOf(part)?.runningMs ?? 0), 0)
 
 export const reportOf = (part: JobPart | Error | null | undefined): CommandReport | undefined =>
   part instanceof Error ? undefined : part?.command.report
 
 /** Only this node knows its subscribers, so it makes the reply to PUBLISH. */
-export const withReceivers = ({ command }: Request, reply: Buffer): Reply =>
+export const withReceivers = ({ command }: Request, reply: Buffer): Buffer | CommandResult[] =>
   command.access === 'publish' && !isError(reply) ? [accepted(0)] : reply
 
 export const replyOf = ({ replies }: Outcome): Buffer => must(replies?.[0], 'a command has a reply')

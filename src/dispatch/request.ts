@@ -32,10 +32,18 @@ export interface Request {
   readonly places: readonly Place[]
   /** Why it cannot run. */
   readonly error: Error | null
+  /** Only for the EXEC of a transaction that has arrived whole. The request then stands for all of it, and so do its plan and places. */
+  readonly transaction?: { readonly multi: Request; readonly queued: readonly Request[] }
+}
+
+/** One for each queued command of a transaction. */
+interface QueuedReplies {
+  readonly replies: readonly (Buffer | Error | readonly CommandResult[])[]
+  readonly reports?: readonly (CommandReport | undefined)[]
 }
 
 /** Encoded, or as the results of a plan's operations. */
-export type Reply = Buffer | Error | readonly CommandResult[]
+export type Reply = Buffer | Error | readonly CommandResult[] | QueuedReplies
 
 /** What each path needs to run requests. */
 export interface DispatchContext {
@@ -48,6 +56,10 @@ export interface DispatchContext {
   readonly answer: (request: Request, reply: Reply, report?: CommandReport) => void
   /** Call this for each job, because some of what it does is only known afterward. */
   readonly report: (outcome: Outcome) => void
+  /** Call this if the job of a transaction has failed as a whole, before EXEC is answered. */
+  readonly onFailedTransaction: (queued: readonly Request[], runningMs: number) => void
+  /** Runs and answers a whole transaction that can share its path with nothing. */
+  readonly runAlone: (request: Request) => Promise<void>
 }
 
 /** The client must read replies of this size before more commands run. */
@@ -134,12 +146,20 @@ export function requireDatabase({ selectError, transaction }: RedisConnection, {
 export const isIdempotent = ({ client }: RedisConnection): boolean => client.request?.idempotency !== undefined
 
 /** The path that a request takes when it is alone. */
-export function wayFor({ command, plan }: Request): 'read' | 'direct' | 'job' {
+export function wayFor({ command, plan, transaction }: Request): 'read' | 'direct' | 'job' {
+  if (plan === null && transaction !== undefined)
+    return transaction.queued.every((one) => one.error === null && onlyReads(one)) ? 'read' : 'job'
   if (plan === null) return (command.run ?? command.plan) !== undefined && command.access === 'get' ? 'read' : 'job'
   return plan.operations.every(isRead) ? 'read' : 'direct'
 }
 
 export const onlyReads = (request: Request): boolean => wayFor(request) === 'read'
+
+const isTransaction = ({ transaction }: Request): boolean => transaction !== undefined
+
+/** With the queued commands in the place of each transaction. */
+export const commandsOf = (requests: readonly Request[]): readonly Request[] =>
+  requests.some(isTransaction) ? requests.flatMap((one) => one.transaction?.queued ?? one) : requests
 
 /** Not with flatMap(), which takes a twentieth of the time of a GET. */
 export function operationsOf(requests: readonly Request[]): PlannedOperation[] {
@@ -156,7 +176,7 @@ export function placesOfReads(reads: readonly Request[]): Place[] {
 
 /** Answers the first requests, as far as their operations have results. Returns the number of results that are left over. */
 export function answerWith(
-  { answer }: DispatchContext,
+  { answer }: Pick<DispatchContext, 'answer'>,
   requests: readonly Request[],
   results: readonly CommandResult[],
 ): number {

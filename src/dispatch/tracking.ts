@@ -8,7 +8,8 @@ import type { Request } from './request.ts'
 const TRANSPARENT: ReadonlySet<string> = new Set(['CLIENT', 'MULTI', 'EXEC'])
 
 export async function track(tracker: Tracker, requests: readonly Request[], isTransaction = false): Promise<void> {
-  for (const { args, command, context, error } of requests) {
+  for (const { args, command, context, error, transaction } of requests) {
+    if (transaction !== undefined && error === null) await track(tracker, transaction.queued, true)
     const { access, fullName, name } = command
     tracker.isOverridden ||= isTransaction && fullName === 'client|caching' && tracker.options.flags.has('optin')
     // Invalidations would have to wait for as long as a command blocks.

@@ -1,5 +1,5 @@
 // How much commands weigh in the rate limits and in their tenant's queue.
-import { keyNamesOf } from '../redis/commands/command.ts'
+import { keyNamesOf, waitOf } from '../redis/commands/command.ts'
 import type { RedisConnection } from '../redis/session/connection.ts'
 import { SMALL_UNITS_MAX, UNITS, workKindOf } from '../services/admission/work.ts'
 import type { WorkKind } from '../services/admission/work.ts'
@@ -53,12 +53,12 @@ export function workOf(
 }
 
 function kindOf(
-  { command, context }: Request,
+  { args, command, context }: Request,
   all: readonly Request[],
   byteUnits: number,
   isOfSignedToken: boolean,
 ): WorkKind {
-  if (command.serve ?? command.list ?? command.wait) return 'other'
+  if (command.serve ?? command.list ?? waitOf(command, args)) return 'other'
   if (all.every(onlyReads)) return workKindOf(context.space, true)
   if (all.every(isDirect)) return workKindOf(command.access === 'publish' ? 'value' : context.space, false)
   if (byteUnits > SMALL_UNITS_MAX) return 'largeJob'

@@ -59,7 +59,8 @@ test('transactions, watched keys, subscriptions and further connections are refu
   ]
   await useUp('lasting')
   expect([await watcher.line('WATCH k'), await subscriber.line('SUBSCRIBE news')]).toEqual([TRY_AGAIN, TRY_AGAIN])
-  const replies = await client.sendAll([['MULTI'], ['SET', 'k', 1], ['SET', 'k', 2], ['EXEC']])
+  // One that arrives whole is not kept.
+  const replies = [await client.line('MULTI'), ...(await client.sendAll([['SET', 'k', 1], ['SET', 'k', 2], ['EXEC']]))]
   expect([...replies, await witness.line('GET k')]).toEqual(['OK', TRY_AGAIN, TRY_AGAIN, TRY_AGAIN, null])
   // The closed connections have made room.
   await useUp('lasting')

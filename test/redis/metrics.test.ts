@@ -188,7 +188,7 @@ describe('the latency of the service', () => {
 
   test('includes one earlier commit of a pipeline, however long that is', async () => {
     afterCommits(() => (nowMs += 10))
-    await sendLines(...Array.from({ length: 5 }, () => ['MULTI', 'SET a 1', 'EXEC']).flat())
+    await sendLines(...Array.from({ length: 5 }, () => ['SET a 1', 'SELECT 0']).flat())
     await client.line('GET a')
     expect(await totalMs()).toBe(10 + 4 * 20)
   })

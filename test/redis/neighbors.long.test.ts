@@ -51,7 +51,7 @@ describe.each([0, 1])('in database %d', (number) => {
     })
     const reader = await connect((created.json() as { key: string }).key)
     await client.line('SET a old')
-    afterQuestion = () => lines(client, 'SET a new', 'PING', 'LPUSH jobs 1')
+    afterQuestion = () => lines(client, 'SET a new', 'READONLY', 'LPUSH jobs 1')
     const text = 'return {redis.call("DBSIZE"), redis.call("GET", "a"), redis.call("KEYS", "*")}'
     expect(await reader.send('EVAL', text, 0)).toEqual([1, 'old', ['a']])
     expect(await reader.send('EVAL', text, 0)).toEqual([2, 'new', ['a', 'jobs']])
@@ -59,7 +59,7 @@ describe.each([0, 1])('in database %d', (number) => {
 
   test('the other space goes on while a script has claimed all keys', async () => {
     const other = await connect(key, 1 - number)
-    afterQuestion = () => lines(other, 'SET a 1', 'PING', 'LPUSH jobs 1')
+    afterQuestion = () => lines(other, 'SET a 1', 'READONLY', 'LPUSH jobs 1')
     expect(await client.send('EVAL', 'return redis.call("SET", "n", redis.call("DBSIZE"))', 0)).toBe('OK')
     expect(await other.line('DBSIZE')).toBe(2)
   })

@@ -63,6 +63,8 @@ export class RandomCommands {
       () => [step(...data(), ...data())],
       () => [step(...data(), this.#session(), ...data())],
       () => [step(['MULTI'], ...this.#queued(), [this.#pick('EXEC', 'EXEC', 'EXEC', 'DISCARD')])],
+      () => [step(...this.#some(4, () => [['MULTI'], ...this.#queued(), ['EXEC'], ...data()]).flat())],
+      () => [step(...this.#some(4, () => [['MULTI'], ...data(), ['EXEC']]).flat())],
       () => [
         step(['WATCH', this.#key(), this.#key()]),
         { connection: this.#random.int(CONNECTION_COUNT - 1), commands: [this.#data()] },

@@ -120,7 +120,7 @@ export class RedisConnection {
   #token: string | null = null
   #caller: Caller | null = null
   /** Received after a command that had to run first. */
-  #next: Received | undefined
+  readonly #next: Received[] = []
   #isBusy = false
   #hasQuit = false
   readonly startedMs: number
@@ -167,7 +167,7 @@ export class RedisConnection {
 
   /** The commands that have arrived after the current ones. */
   *upcoming(): Iterable<readonly Buffer[]> {
-    if (this.#next !== undefined && !(this.#next instanceof Error)) yield this.#next
+    for (const one of this.#next) if (!(one instanceof Error)) yield one
     yield* this.client.upcoming()
   }
 
@@ -417,7 +417,7 @@ export class RedisConnection {
       const next = this.#take()
       if (next === undefined) break
       if (next instanceof Error || !isIncluded(next)) {
-        this.#next = next
+        this.#next.unshift(next)
         break
       }
       found.push(next)
@@ -426,9 +426,15 @@ export class RedisConnection {
     return found
   }
 
+  /** Gives back the last commands of following(). */
+  putBack(commands: readonly (readonly Buffer[])[]): void {
+    this.#next.unshift(...commands)
+    this.tenant.commandCount -= commands.length
+  }
+
   /** Resolves with false if nothing that could follow arrives in time. */
   moreData(untilMs: number): Promise<boolean> {
-    return this.#next === undefined ? this.client.moreData(untilMs) : Promise.resolve(false)
+    return this.#next.length === 0 ? this.client.moreData(untilMs) : Promise.resolve(false)
   }
 
   /** Answers commands until the client has no more. Call this only while the session is not busy. */
@@ -449,7 +455,7 @@ export class RedisConnection {
           // Messages must not overtake the reply to SUBSCRIBE.
           const canWait = client.isTooSmall(out) && this.subscriptions.count === 0 && !this.#hasQuit
           if (out.sizeBytes > 0 && !canWait) await this.flush()
-          this.memory.endCommands(this.#next !== undefined || client.isInCommand, client.heldBytes)
+          this.memory.endCommands(this.#next.length > 0 || client.isInCommand, client.heldBytes)
           answerCount += 1
           // Many commands never wait for anything.
           if (answerCount % ANSWERS_PER_TURN_MAX === 0) await this.nextTurn()
@@ -480,9 +486,7 @@ export class RedisConnection {
   }
 
   #take(): Received | undefined {
-    const next = this.#next
-    this.#next = undefined
-    return next ?? this.client.take()
+    return this.#next.shift() ?? this.client.take()
   }
 
   /** Call this when commands have waited in a queue. They will free their memory, so those that need it keep waiting. */

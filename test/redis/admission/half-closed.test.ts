@@ -69,7 +69,7 @@ describe('Redis', () => {
   /** Starts a load that stops in its middle until `end` is called. */
   async function beginLoad(lines: string) {
     const { end, held } = stallWrites(node.http, 'slow')
-    const { all } = pipeRedis(`${lines}PING\nSET other slow\nPING\n${lines}`)
+    const { all } = pipeRedis(`${lines}SELECT 0\nSET other slow\nSELECT 0\n${lines}`)
     await until('it has stopped', () => held.length > 0)
     return { all, end }
   }

@@ -69,11 +69,15 @@ const EARLIER = {
   HSET: redis('HSET k f slow'),
   'a script': redis('EVAL redis.call("SET","k","slow") 1 k'),
   'a transaction': redis('MULTI', 'SET k slow', 'EXEC'),
-  'the rest of a pipeline': redis('SET other slow', 'PING', 'SET k v'),
+  'the rest of a pipeline': redis('SET other slow', 'SELECT 0', 'SET k v'),
   'HTTP set': http('set', { key: 'k', value: 'slow' }),
   'a large HTTP set': http('set', { key: 'aw==', key_encoding: 'base64', value: `slow${LARGE}` }),
   'a batch': http('batch', { operations: [{ op: 'set', key: 'k', value: 'slow' }] }),
-  'Redis over HTTP': http('pipeline', [['SET', 'other', 'slow'], ['PING'], ['SET', 'k', 'v']]),
+  'Redis over HTTP': http('pipeline', [
+    ['SET', 'other', 'slow'],
+    ['SELECT', '0'],
+    ['SET', 'k', 'v'],
+  ]),
   'pipelined HTTP': () =>
     sendAndLeave(requestOf('set', { key: 'other', value: 'slow' }) + requestOf('set', { key: 'k', value: 'v' })),
 }

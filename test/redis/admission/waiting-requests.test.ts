@@ -57,7 +57,7 @@ test('an HTTP write that waits too long is refused and changes nothing, while an
 const SET = ['SET', 'k', 'v']
 
 test.each([
-  ['pipeline', [['SELECT', '0'], SET, ['PING'], ['HSET', 'h', 'f', 'v']]],
+  ['pipeline', [['SELECT', '0'], SET, ['SELECT', '0'], ['HSET', 'h', 'f', 'v']]],
   ['multi-exec', [SET]],
 ])('Redis commands over HTTP that wait too long are refused and change nothing (%s)', async (route, commands) => {
   const { sent } = await behindOthers('valueWrite', { canBeRefused: true, isGone: false }, () => call(route, commands))
@@ -109,7 +109,7 @@ test('Redis commands still run in their order after a long wait, although their 
   const commands = [
     encoded(['SET', 'k', 'a']),
     encoded(['APPEND', 'k', 'b']),
-    encoded(['PING']),
+    encoded(['SELECT', '0']),
     encoded(['APPEND', 'k', 'c']),
   ]
   await behindOthers('valueWrite', undefined, () => socket.end(Buffer.concat(commands)))
@@ -119,7 +119,7 @@ test('Redis commands still run in their order after a long wait, although their 
 
 test('a pipeline with a transaction still runs after its connection was reset', async () => {
   const { socket } = await node.connect(token)
-  const lines = ['SET k a', 'PING', 'GET k', 'MULTI', 'LPUSH l 1', 'APPEND k b', 'EXEC', 'BLPOP l 0', 'APPEND k c']
+  const lines = ['SET k a', 'SELECT 0', 'GET k', 'MULTI', 'LPUSH l 1', 'APPEND k b', 'EXEC', 'BLPOP l 0', 'APPEND k c']
   const pipeline = Buffer.concat(lines.map((line) => encoded(line.split(' '))))
   await behindOthers('valueWrite', undefined, () => socket.write(pipeline))
   socket.resetAndDestroy()
@@ -134,7 +134,9 @@ test('a pipeline with a transaction still runs after its connection was reset', 
 test('a node that stops first runs the commands of a client that has closed', async () => {
   const { socket } = await node.connect(token)
   const other = await node.connect(token)
-  const pipeline = Buffer.concat(Array.from({ length: 20 }, () => [encoded(['INCR', 'k']), encoded(['PING'])]).flat())
+  const pipeline = Buffer.concat(
+    Array.from({ length: 20 }, () => [encoded(['INCR', 'k']), encoded(['SELECT', '0'])]).flat(),
+  )
   await behindOthers('valueWrite', undefined, () => socket.write(pipeline))
   socket.resetAndDestroy()
   await othersHaveLeft(other)

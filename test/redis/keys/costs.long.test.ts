@@ -85,14 +85,14 @@ describe.each([false, true])('cold: %s', (isCold) => {
     await client.line('DEL count stats jobs')
     const mixed = await costOf(lines, isCold)
     expect(mixed.replies).toEqual(alone.flatMap(({ replies }) => replies))
-    // Receipts have the tiny replies.
-    expect(mixed.logBytes).toBeLessThan(sum('logBytes') + 16 * lines.length)
-    expect(mixed.logBytes).toBeLessThan(80 * lines.length)
+    // Receipts have the replies.
+    const replyBytes = JSON.stringify(mixed.replies).length
+    expect(mixed.logBytes).toBeLessThan(sum('logBytes') + 1.2 * replyBytes + 16 * lines.length)
     expect(mixed.records).toBeLessThan((isCold ? 18 : 6) * lines.length)
-    // Each large reply can end a group of writes.
     const small = lines.filter((line) => !/^(GET page|HGETALL user)/.test(line))
-    expect(mixed.commits + mixed.barriers).toBeLessThanOrEqual(3 + 2 * (lines.length - small.length))
+    expect(mixed.commits + mixed.barriers).toBeLessThanOrEqual(8)
     const joined = await costOf(small, isCold)
+    expect(joined.logBytes).toBeLessThan(80 * lines.length)
     expect(joined.commits + joined.barriers).toBeLessThanOrEqual(8)
     // A read between writes is tried first.
     expect(mixed.records).toBeLessThan(2 * sum('records'))
@@ -101,7 +101,6 @@ describe.each([false, true])('cold: %s', (isCold) => {
   test.each([
     ['GET page', 'HINCRBY stats views 1'],
     ['HINCRBY stats views 1', 'GET page'],
-    ['HINCRBY stats views 1', 'GET page', 'HINCRBY stats views 1'],
     ['INCR count', 'GET page', 'INCR count'],
   ])('what is read stays out of the log: %#', async (...lines) => {
     const { logBytes, replies } = await costOf(lines, isCold)
@@ -169,7 +168,8 @@ test('a small sorted set is scanned in the order of its scores', async () => {
 test.each([
   ['GET small; GET page', 0, 0, 1],
   ['SET a 2; GET a; GET page; INCR a', 1, 0, 0],
-  ['SET a 2; GET page; INCR a; RPUSH list x', 2, 1, 0],
+  ['SET a 2; GET page; INCR a; RPUSH list x', 1, 1, 0],
+  ['SET a 2; GET grown; INCR a; RPUSH list x', 2, 1, 0],
   ['RPUSH list x; GET small; LLEN list; RPUSH list x', 1, 1, 0],
   ['LLEN list; MSET a 2 b 2; LLEN list', 1, 0, 2],
   ['GET page; MSET a 2 b 2; GET page', 1, 0, 2],
@@ -183,8 +183,8 @@ test.each([`SMISMEMBER few${' m'.repeat(256)}`, 'SORT_RO few'])('a cheap read jo
   expect(await costOf(['LPUSH jobs x', read, 'LPUSH jobs x'])).toMatchObject({ commits: 1, barriers: 0 })
 })
 
-test('a large reply from the cache ends a group too', async () => {
-  await run(['SELECT 1', `SET page ${PAGE}`])
+test('a reply from the cache has the same budget', async () => {
+  await run(['SELECT 1', `SET page ${PAGE.repeat(15)}`])
   const { logBytes } = await costOf(['HINCRBY stats views 1', 'GET page', 'PUBLISH news x', 'SELECT 0'])
   expect(logBytes).toBeLessThan(300)
 })
@@ -208,9 +208,10 @@ test('on a full disk, reads in a row still share a barrier', async () => {
   expect(barriers + commits).toBeLessThanOrEqual(4)
 })
 
-test('many reads in a row stay out of the log', async () => {
-  const lines = ['INCR count', ...times(100, () => 'GET small'), 'INCR count']
-  expect(await costOf(lines)).toMatchObject({ commits: 2, barriers: 1 })
+test('reads in a row join the writes until their work has used up the budget', async () => {
+  const around = (read: string) => costOf(['INCR count', ...times(200, () => read), 'INCR count'])
+  expect(await around('GET small')).toMatchObject({ commits: 1, barriers: 0 })
+  expect(await around('ZRANGE board 0 499')).toMatchObject({ commits: 2, barriers: 1 })
 })
 
 test('XPENDING does not read idle consumers', async () => {

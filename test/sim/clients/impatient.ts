@@ -8,7 +8,7 @@ import type { Application } from './tenant.ts'
 /** It has its own queue. */
 const LARGE = 'v'.repeat(21_000)
 /** Each write needs its own commit, so its client leaves in the middle. */
-const SLOW = Array.from({ length: 15 }, (): Words[] => [['HINCRBY', 'slow', 'f', '1'], ['PING']]).flat()
+const SLOW = Array.from({ length: 15 }, (): Words[] => [['HINCRBY', 'slow', 'f', '1'], ['READONLY']]).flat()
 const TIMEOUTS_MS = [0, 5, 50, 500]
 
 const writesOf = (key: string): (readonly Words[])[] => [
@@ -18,7 +18,7 @@ const writesOf = (key: string): (readonly Words[])[] => [
   [['EVAL', 'return redis.call("SET", ARGV[1], "v")', '0', key]],
   [['MULTI'], ['LPUSH', key, 'v'], ['EXEC']],
   [['EVAL', 'return redis.call("SET", KEYS[1], "v")', '1', key]],
-  [['INCR', 'other'], ['PING'], ['SET', key, 'v']],
+  [['INCR', 'other'], ['READONLY'], ['SET', key, 'v']],
   [...SLOW, ['MULTI'], ['SET', key, 'v'], ['EXEC']],
 ]
 
