@@ -1,10 +1,12 @@
 // Runs short reads of collections in the main thread.
 import { must } from '../base/assert.ts'
 import { asError } from '../base/errors.ts'
+import { seededInt } from '../base/hash-mix.ts'
 import { foundAt } from '../executor/attempt.ts'
 import { ENTRY_LIMITS } from '../executor/batch-limits.ts'
 import { CollectionCall } from '../executor/collection-call.ts'
 import type { CallParts, RestOfReply } from '../executor/collection-call.ts'
+import { SEED_COUNT } from '../executor/formats.ts'
 import type { Answer, Question, Seen } from '../executor/formats.ts'
 import { BRIEF_BYTES_MAX, BriefWork } from '../executor/main-thread.ts'
 import { runOperations } from '../executor/operations.ts'
@@ -12,13 +14,13 @@ import { Overlay } from '../executor/overlay.ts'
 import { hasFlag } from '../redis/commands/command.ts'
 import type { PlanContext } from '../redis/commands/plan.ts'
 import { textsOf } from '../redis/protocol/arguments.ts'
-import { NoRoom } from '../redis/protocol/errors.ts'
+import { NoRoom, isRefusal } from '../redis/protocol/errors.ts'
 import { ReplyWriter } from '../redis/protocol/reply-writer.ts'
 import type { RedisConnection } from '../redis/session/connection.ts'
 import { isPageKey, isTimed } from '../state/collection-records.ts'
 import { NotFetched, storeKeysAt } from '../state/fetching.ts'
 import type { Entries } from '../state/state-reader.ts'
-import type { Request } from './request.ts'
+import type { Reply, Request } from './request.ts'
 
 /** A command starts over for each record that has to be fetched. One that needs more is left to a thread. */
 const REPEATED_RECORDS_MAX = 32
@@ -48,6 +50,8 @@ export class BriefReads {
   /** Of the current command. */
   #recordCount = 0
   #isTrial = false
+  /** The time of the current transaction, so that no key expires in its middle. */
+  #transactionMs: number | undefined
 
   constructor(connection: RedisConnection, entries: Entries, bytesMax?: number) {
     this.#connection = connection
@@ -86,11 +90,32 @@ export class BriefReads {
   addMissing({ storeKeys }: NotFetched, following: readonly Request[], seedAt: (at: number) => number): void {
     for (const [at, request] of following.entries()) {
       try {
-        if (request.plan === null && this.tryOut(request, seedAt(at)) === null) return
+        if (request.plan === null && request.transaction === undefined && this.tryOut(request, seedAt(at)) === null)
+          return
       } catch (error) {
         if (!(error instanceof NotFetched)) throw error
         storeKeys.push(...error.storeKeys)
       }
+    }
+  }
+
+  /** Like run(), but also for a transaction. That is null unless all its commands can run at once. */
+  runWhole(request: Request, seed: number): Reply | null {
+    if (request.transaction === undefined) return this.run(request, seed)
+    const { mayPause } = this
+    const replies = []
+    this.mayPause = false
+    this.#transactionMs = this.#connection.deps.services.clock.nowMs()
+    try {
+      for (const one of request.transaction.queued) {
+        const reply = this.run(one, seededInt(seed, replies.length, SEED_COUNT))
+        if (reply === null || (reply instanceof Error && isRefusal(reply))) return null
+        replies.push(reply)
+      }
+      return { replies }
+    } finally {
+      this.mayPause = mayPause
+      this.#transactionMs = undefined
     }
   }
 
@@ -151,7 +176,7 @@ export class BriefReads {
   }
 
   #newOverlay(): Overlay {
-    const nowMs = this.#connection.deps.services.clock.nowMs()
+    const nowMs = this.#transactionMs ?? this.#connection.deps.services.clock.nowMs()
     const batch = {
       nowMs,
       cacheTtlMs: 0,

@@ -98,7 +98,6 @@ export function groupAt(
     else request.transaction.queued.forEach(add)
     const onlyReading = onlyReads(request)
     if (count > countMax || sizeBytes > ARGUMENTS_BYTES_MAX || (isReading && !onlyReading)) break
-    if (isReading && (request.transaction ?? requests[start]?.transaction) !== undefined) break
     if (onlyReading === isReading) end = at + 1
   }
   const group = requests.slice(start, end)

@@ -36,7 +36,7 @@ export async function readLocally(context: DispatchContext, requests: readonly R
       for (let request = requests[next]; request !== undefined; request = requests[next]) {
         const reply = request.plan
           ? readAll(request.plan.operations, read)
-          : (brief ??= pausingReadsOf(context, entries)).run(request, seedAt(next))
+          : (brief ??= pausingReadsOf(context, entries)).runWhole(request, seedAt(next))
         if (reply === null) return
         answer(request, reply)
         next += 1
@@ -54,6 +54,7 @@ export async function readLocally(context: DispatchContext, requests: readonly R
     await services.transactions.read(caller, placesOfReads(requests.slice(start)), readSome, series)
     if (next === start) {
       const long = must(requests[start], 'it is in range')
+      if (long.transaction !== undefined) return context.runAlone(long)
       const read = brief?.paused && (await readInTurns(context, long, brief.paused, series))
       if (!read) {
         const part = partOf(long)

@@ -113,6 +113,15 @@ test.each([
   expect(await run(commands)).toMatchObject({ commits, replies: expected })
 })
 
+test('transactions that only read share a barrier, and one that needs a thread keeps its place', async () => {
+  const reads = times(30, () =>
+    commandsIn('MULTI; GET a; HGETALL h; GET h; PING; EXEC; MULTI; GET a; EXEC; GET n'),
+  ).flat()
+  expect(await run(reads)).toMatchObject({ commits: 0, reads: 1 })
+  const mixed = [...reads, ...commandsIn('MULTI; GET a; SORT_RO l ALPHA; EXEC'), ...reads]
+  expect(await client.sendAll(mixed)).toEqual(await oneByOne(mixed))
+})
+
 test('an HTTP pipeline has the same groups', async () => {
   const body = times(50, () => [WRITE, ['GET', 'page'], ['PING']]).flat()
   const { commits } = await costOf(() => node.http.call('public', '/pipeline', { token: ROOT_KEY, body }))
