@@ -30,6 +30,10 @@ export async function renderReadmeFigures(): Promise<GeneratedFile> {
     const [unit, ...figures] = figuresIn(new RegExp(`\\| ${row} +\\| (ms|jobs a second)${cells}`))
     return [name, ...figures.map((figure) => figure && `${rounded(figure)} ${unit}`)]
   })
+  const [ours, theirs] = ['Insi with ioredis', 'Valkey, `WAIT` after each batch'].map(
+    (row) => `${rounded(figuresIn(new RegExp(`\\| ${row} +\\| (\\d+)`))[0])} a second`,
+  )
+  rows.push(['Mixed commands of 64 callers on one connection, with slow disks', ours ?? '', '', theirs ?? ''])
   const [pause] = figuresIn(/median pause in writes is (\d+) ms/)
   rows.push([
     'Median pause for clients of other nodes when the leader is killed, without the distance',
