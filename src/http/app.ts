@@ -1,5 +1,5 @@
 // The Koa application of a listener, with its middleware in order.
-import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
+import type { RequestListener } from 'node:http'
 import Koa from 'koa'
 import { must } from '../base/assert.ts'
 import { messageOf } from '../base/errors.ts'
@@ -43,11 +43,6 @@ export class App extends Koa<RequestState> {
     return next()
   }
 
-  /** Koa would wrap the request and the response in three more objects, whose properties nothing reads. */
-  override createContext<State>(req: IncomingMessage, res: ServerResponse): Koa.ParameterizedContext<State> {
-    return { req, res, state: undefined } as unknown as Koa.ParameterizedContext<State>
-  }
-
   /** The request callback for a Node.js server. */
   listener(): RequestListener {
     const callback = this.callback()
@@ -55,6 +50,7 @@ export class App extends Koa<RequestState> {
   }
 
   async handleRequest(ctx: RequestContext, run: (ctx: RequestContext) => Promise<void>): Promise<void> {
+    ctx.respond = false
     try {
       await run(ctx)
     } catch (error) {

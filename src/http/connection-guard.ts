@@ -146,10 +146,8 @@ export class ConnectionGuard {
       return false
     }
     held.underWay.push(response)
-    response.on('close', () => {
-      const at = held.underWay.indexOf(response)
-      if (at === 0) held.underWay.shift()
-      else held.underWay.splice(at, 1)
+    response.once('close', () => {
+      held.underWay.splice(held.underWay.indexOf(response), 1)
       held.waitingBytes -= waitingBytes
       if (this.#sockets.has(socket)) this.#waitingBytes -= waitingBytes
       // If this response was still queued behind an earlier one, Node.js would wait forever for it to finish. So the connection ends when the

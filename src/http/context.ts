@@ -1,5 +1,5 @@
 // What middleware and handlers work with: the parts of the node, and the state that a request carries.
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type Koa from 'koa'
 import type { LogLevelControl } from '../base/log.ts'
 import type { NetworkList } from '../base/network-list.ts'
 import type { RequestTrace } from '../base/request-trace.ts'
@@ -106,12 +106,7 @@ export interface RequestState {
   warnings: { readonly sentence: string; readonly isInBody: boolean }[] | null
 }
 
-export interface RequestContext {
-  readonly req: IncomingMessage
-  readonly res: ServerResponse
-  state: RequestState
-}
-
+export type RequestContext = Koa.ParameterizedContext<RequestState>
 type Next = () => Promise<void>
 export type Middleware = (ctx: RequestContext, next: Next) => Promise<void>
 

@@ -12,7 +12,6 @@ import type { AttachSink } from '../services/streams/events/subscriber.ts'
 import { streamHeaders } from './answers.ts'
 import type { RequestContext } from './context.ts'
 import { SINCE_HEADER, isEventSource, isSocketRequest, wantsHeartbeats } from './event-handshake.ts'
-import { pathOf } from './query.ts'
 
 /** Interval of the messages that keep an event stream or a WebSocket alive through proxies. */
 export const STREAM_HEARTBEAT_MS = 15_000
@@ -109,9 +108,7 @@ export function refuseStream(
   const end: StreamEnd = isLost ? STREAM_ENDS.changesLost : { code: STREAM_ENDS.tooSlow.code, reason: message }
   res.writeHead(OK, streamHeaders(ctx))
   // After lost changes, the client lists the entries again. It must not come back with the same outdated position.
-  const revision = pathOf(req.url ?? '').endsWith('/cache/watch')
-    ? state.node.cacheRevision()
-    : state.node.appliedIndex()
+  const revision = ctx.path.endsWith('/cache/watch') ? state.node.cacheRevision() : state.node.appliedIndex()
   // It is an ordinary message, because many pages do not listen for `close`. It is also a valid frame without changes.
   const gap = { type: 'gap', missed_after: since, missed_through: revision, revision, changes: [] }
   const gapMessage = isLost ? `id: ${revision}\ndata: ${JSON.stringify(gap)}\n\n` : ''
