@@ -78,7 +78,8 @@ async function pieceCount(): Promise<number> {
 
 /** Stores a string whole, and changes it. */
 async function inPieces(key: string): Promise<string> {
-  await run(`SET ${key} ${'a'.repeat(20_000)}; MULTI; SETBIT ${key} 6 1; EXEC`)
+  await client.send('SET', key, 'a'.repeat(20_000))
+  await run(`MULTI; SETBIT ${key} 6 1; EXEC`)
   return `c${'a'.repeat(19_999)}`
 }
 
