@@ -5,8 +5,10 @@ import type { Route } from '../../contract/route.ts'
 import { OPERATION_CHARS_MAX } from '../options.ts'
 import { READ_COMMANDS } from './read-commands.ts'
 
-/** A command counts as at least this much of a batch, because the commands of a request wait for their rate limits within its timeout. */
-const COMMAND_CHARS_MIN = 1024
+/** Each key counts as at least this much of a batch, because all keys of a request wait for their rate limits within its timeout. */
+const KEY_CHARS_MIN = 1024
+/** Any argument of these counts as a key. */
+const WITH_MANY_KEYS = /^(DEL|EXISTS|MGET|MSET|PFCOUNT|TOUCH|UNLINK|[SZ](DIFF|INTER|UNION))/
 
 /** Without those that may block, change the session, or visit all keys. */
 const READS = new Set(READ_COMMANDS.filter((name) => !['DBSIZE', 'KEYS', 'SCAN', 'WATCH', 'XREAD'].includes(name)))
@@ -49,6 +51,7 @@ const pipelines = new Map<string, Pipeline>()
 export const isPipeline = (route: Route): route is Pipeline => 'opening' in route
 
 const nameOf = (word: unknown): string => (typeof word === 'string' ? word.toUpperCase() : '')
+const keyCountOf = (words: Words): number => (WITH_MANY_KEYS.test(nameOf(words[0])) ? Math.max(1, words.length - 1) : 1)
 const isRead = ([name]: Words): boolean => READS.has(nameOf(name))
 const isWrite = ([name, , , ...options]: Words): boolean =>
   WRITES.has(nameOf(name)) &&
@@ -56,12 +59,13 @@ const isWrite = ([name, , , ...options]: Words): boolean =>
 
 /** `all` begins with SELECT if there is a `db`. Returns undefined if the commands need a request of their own. */
 export function pipelinePartOf(all: readonly Words[], db: number | undefined): PipelinePart | undefined {
-  if (all.length * COMMAND_CHARS_MIN > OPERATION_CHARS_MAX) return undefined
   if (db !== undefined && !(Number.isInteger(db) && db >= 0 && db < DATABASE_COUNT)) return undefined
   const start = db === undefined ? 0 : 1
   // Between the reads of different calls, it would make each of them wait for the leader separately.
   const hasInfo = all[start]?.length === 2 && all[start][0] === 'CLIENT' && all[start][1] === 'INFO'
   const commands = all.slice(start + Number(hasInfo))
+  const keyChars = KEY_CHARS_MIN * commands.reduce((sum, one) => sum + keyCountOf(one), 0)
+  if (keyChars > OPERATION_CHARS_MAX) return undefined
   const onlyReads = commands.every(isRead)
   if (commands.length === 0 || !(onlyReads || commands.every(isWrite))) return undefined
   const text = JSON.stringify(commands).slice(1, -1)
@@ -73,7 +77,7 @@ export function pipelinePartOf(all: readonly Words[], db: number | undefined): P
     batchRoute,
     target: onlyReads ? undefined : `${JSON.stringify(commands[0]?.[1])}\0redis${db ?? 0}`,
     text,
-    sizeChars: Math.max(text.length, COMMAND_CHARS_MIN * commands.length),
+    sizeChars: Math.max(text.length, keyChars),
     commandCount: commands.length,
   }
 }

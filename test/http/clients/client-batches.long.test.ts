@@ -372,6 +372,11 @@ describe('Redis commands', () => {
     expect(transport.paths).toHaveLength(3)
   })
 
+  test.each(['MGET', 'del', 'SUNION'])('each key of %s counts toward a request, as for rate limits', async (name) => {
+    await Promise.all(numbers(64).map(() => client.redis([name, ...numbers(16)])))
+    expect(transport.paths).toHaveLength(4)
+  })
+
   test('without batching, each call has its own request', async () => {
     const single = connectWith(key, { transport, batching: false })
     await Promise.all(numbers(3).map(() => single.redis(['INCR', 'n'])))
