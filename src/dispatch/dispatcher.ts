@@ -437,7 +437,9 @@ export class Dispatcher implements Dispatching {
   readonly #write = (request: Request, reply: Reply, report?: CommandReport): void => {
     const { out } = this.#connection
     if (this.#isSilent) return
-    if (request.transaction !== undefined && reply instanceof Error) this.#open(request, this.#outage)
+    // It may have run if it has another error than that of the outage.
+    if (request.transaction !== undefined && reply instanceof Error)
+      this.#open(request, reply === this.#outage ? reply : null)
     if (
       !(reply instanceof Error || Buffer.isBuffer(reply)) &&
       (request.transaction !== undefined || 'replies' in reply)
