@@ -1,4 +1,6 @@
 // Whatever has arrived on a connection shares one commit, unless it must wait for something else, or the group's budget is used up.
+import { insiError } from '../../src/contract/errors.ts'
+import { JobSender } from '../../src/executor/sending/job-sender.ts'
 import { waitOf } from '../../src/redis/commands/command.ts'
 import { lookUp } from '../../src/redis/commands/table.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
@@ -179,4 +181,30 @@ test('a quota refuses only the transaction that exceeds it, and all of that', as
   const replies = await (await node.connect(key)).sendAll(commandsIn(lines))
   const full = errorWith('OOM')
   expect(replies.filter((one) => one !== 'OK' && one !== 'QUEUED')).toEqual([1, full, 'PONG', full, [2]])
+})
+
+test('during an outage, a transaction whose outcome is unknown does not count as refused', async () => {
+  const other = await node.connect(ROOT_KEY)
+  const errors = [insiError('NO_LEADER'), insiError('OUTCOME_UNKNOWN')]
+  const before = Object.getOwnPropertyDescriptors(JobSender.prototype)
+  JobSender.prototype.run = () => Promise.reject(errors.shift()!)
+  const replies = await other.sendAll([WRITE, ['MULTI'], WRITE, ['EXEC']])
+  Object.defineProperties(JobSender.prototype, before)
+  expect(replies).toEqual([errorWith('LOADING'), 'OK', 'QUEUED', errorWith('unknown')])
+})
+
+test('large replies leave few receipts, which share their room with the results of idempotency keys', async () => {
+  const { clock, reader } = node.http.parts
+  const busy = await node.connect(await node.http.createKey())
+  await busy.send('SET', 'large', 'x'.repeat(250_000))
+  // A receipt replaces the one with the same ID.
+  const ids = new Set<string>()
+  const recall = reader.recall.bind(reader)
+  reader.recall = (tenantId, id) => (ids.add(id.join()), recall(tenantId, id))
+  const { monotonicMs } = clock
+  let nowMs = Math.ceil(monotonicMs())
+  clock.monotonicMs = () => nowMs
+  for (let second = 0; second < 16; second += 1, nowMs += 1_000) await busy.sendAll([WRITE, ['GET', 'large'], WRITE])
+  clock.monotonicMs = monotonicMs
+  expect(ids.size).toBe(2)
 })

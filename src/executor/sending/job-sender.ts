@@ -37,7 +37,10 @@ const ANSWER_MS_MAX = 60_000
 /** How often the leader is asked for a reply that has not arrived completely. */
 const FETCHES_MAX = 5
 /** Receipts are forgotten by the age of their job stream's ID, so a job stream soon gets a new one. */
-const JOB_STREAM_ID_MS = 1_000
+const JOB_STREAM_ID_MS_MIN = 1_000
+/** Each ID leaves its last receipt in the tenant's room for results, so one with large replies is used for longer. */
+const JOB_STREAM_ID_MS_MAX = 8_000
+const RECEIPT_BYTES_PER_MS = 30
 const JOB_STREAMS_MAX = 10_000
 /** There will soon be another leader. */
 const LEADER_ENDS: ReadonlySet<string | undefined> = new Set(['NODE_STOPPING', 'NODE_QUARANTINED'])
@@ -62,6 +65,13 @@ interface JobStream {
   readonly isShared: boolean
 }
 
+interface JobStreamId {
+  readonly id: Buffer
+  readonly sinceMs: number
+  /** Of the largest answer to a request with this ID. */
+  replyBytes: number
+}
+
 type LeaderAnswer = JobsAnswer & Pick<Attempt, 'address'>
 
 export class JobSender {
@@ -70,7 +80,7 @@ export class JobSender {
   readonly #requests: LeaderRequests
   /** Only contains the job streams that have jobs. */
   readonly #jobStreams = new Map<string, Waiting[]>()
-  readonly #jobStreamIds = new RecentMap<string, { readonly id: Buffer; readonly sinceMs: number }>(JOB_STREAMS_MAX)
+  readonly #jobStreamIds = new RecentMap<string, JobStreamId>(JOB_STREAMS_MAX)
   readonly #slowTurns = new KeyedSemaphore<string>({ runningMax: 1, waitingMax: Infinity })
   readonly #texts = new SentTexts()
   #sequence = 0
@@ -222,10 +232,12 @@ export class JobSender {
     taken: readonly Waiting[],
     behind: readonly Waiting[],
   ): Promise<readonly (Outcome | Error)[]> {
-    const { isAlone, outcomes } = await this.#withRequest(jobStream, taken, (request) =>
+    const { isAlone, outcomes, sizeBytes } = await this.#withRequest(jobStream, taken, (request) =>
       this.#fetchAnswer(request, taken, behind),
     )
     for (const one of taken) one.isAlone ||= isAlone
+    const known = this.#jobStreamIds.get(jobStream.name ?? '')
+    if (known !== undefined) known.replyBytes = Math.max(known.replyBytes, sizeBytes)
     return outcomes
   }
 
@@ -233,7 +245,7 @@ export class JobSender {
     request: JobsRequest,
     taken: readonly Waiting[],
     behind: readonly Waiting[],
-  ): Promise<{ readonly isAlone: boolean; readonly outcomes: (Outcome | Error)[] }> {
+  ): Promise<{ readonly isAlone: boolean; readonly outcomes: (Outcome | Error)[]; readonly sizeBytes: number }> {
     const { parcels } = this.#deps
     for (let count = 1; count <= FETCHES_MAX; count += 1) {
       const answer = await (count === 1
@@ -242,12 +254,14 @@ export class JobSender {
       if (answer === null) break
       handOutReports(answer, taken, behind)
       const outcomes = answer.outcomes.map(outcomeOf)
+      const sizeBytes = answer.outcomes.reduce((sum, { length }) => sum + length, 0)
       const [first] = outcomes
-      if (first === undefined || first instanceof Error || first.parcelId === 0) return { ...answer, outcomes }
+      if (first === undefined || first instanceof Error || first.parcelId === 0)
+        return { ...answer, outcomes, sizeBytes }
       const fetched = await parcels.fetch(answer.address, first.parcelId)
       if (fetched === null) continue
       parcels.confirm(answer.address, first.parcelId)
-      return { ...answer, outcomes: [outcomeOf(fetched)] }
+      return { ...answer, outcomes: [outcomeOf(fetched)], sizeBytes }
     }
     throw insiError('OUTCOME_UNKNOWN')
   }
@@ -349,13 +363,16 @@ export class JobSender {
   #idOf(jobStream: string): Buffer {
     const { clock, random, services } = this.#deps
     const known = this.#jobStreamIds.get(jobStream)
-    if (known !== undefined && clock.monotonicMs() - known.sinceMs < JOB_STREAM_ID_MS) return known.id
+    if (known !== undefined && clock.monotonicMs() - known.sinceMs < lifeMsOf(known)) return known.id
     const id = Buffer.alloc(IDEMPOTENCY_KEY_BYTES, random.bytes(IDEMPOTENCY_KEY_BYTES))
     id.writeUIntBE(Math.floor(services.clock.nowMs()), 0, JOB_STREAM_TIME_BYTES)
-    this.#jobStreamIds.set(jobStream, { id, sinceMs: clock.monotonicMs() })
+    this.#jobStreamIds.set(jobStream, { id, sinceMs: clock.monotonicMs(), replyBytes: 0 })
     return id
   }
 }
+
+const lifeMsOf = ({ replyBytes }: JobStreamId): number =>
+  Math.min(JOB_STREAM_ID_MS_MAX, Math.max(JOB_STREAM_ID_MS_MIN, replyBytes / RECEIPT_BYTES_PER_MS))
 
 /** Each place only once. */
 function hintsOf(all: readonly Submitted[]): Place[] {
