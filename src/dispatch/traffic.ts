@@ -32,7 +32,7 @@ export function noteTraffic(
   report?: CommandReport,
 ): void {
   const { owner } = connection
-  if (owner === null || request.error !== null) return
+  if (owner === null || (request.error !== null && request.transaction === undefined)) return
   const { feeds, hotKeys } = connection.deps.services.traffic
   if (needsDatabase(request.command.access)) sample(hotKeys.samplerOf(owner.tenantId, nowMs), request)
   if (!feeds.isWanted(owner.tenantId) || UNSHOWN.test(request.command.fullName)) return

@@ -4,6 +4,7 @@ import { JobSender } from '../../src/executor/sending/job-sender.ts'
 import { waitOf } from '../../src/redis/commands/command.ts'
 import { lookUp } from '../../src/redis/commands/table.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
+import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import { SeededRandom } from '../support/seeded-random.ts'
@@ -181,6 +182,15 @@ test('a quota refuses only the transaction that exceeds it, and all of that', as
   const replies = await (await node.connect(key)).sendAll(commandsIn(lines))
   const full = errorWith('OOM')
   expect(replies.filter((one) => one !== 'OK' && one !== 'QUEUED')).toEqual([1, full, 'PONG', full, [2]])
+})
+
+test('MONITOR shows the end of a transaction that is refused', async () => {
+  const monitor = await node.connect(ROOT_KEY)
+  await monitor.line('MONITOR')
+  await client.sendAll([['MULTI'], ['SET', 'k'.repeat(40_000), 1], ['EXEC'], ['ECHO', 'end']])
+  await eventually('it shows the last command', () => monitor.others.find((line) => /ECHO/.test(line as string)))
+  monitor.close()
+  expect(monitor.others.map((line) => /"(\w+)"/.exec(line as string)?.[1])).toEqual(['MULTI', 'EXEC', 'ECHO'])
 })
 
 test('during an outage, a transaction whose outcome is unknown does not count as refused', async () => {
