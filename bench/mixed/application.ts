@@ -30,15 +30,12 @@ const STEPS: readonly ((user: number) => Command[])[] = [
 export const application = (send: Send): Meter =>
   repeating(CALLERS, (user, turn) => send(STEPS[(user + turn) % STEPS.length]?.(user) ?? []))
 
-/** With `awaitedCount`, WAIT follows each write. */
 export const throughIoredis =
-  (redis: Redis, awaitedCount?: number): Send =>
+  (redis: Redis): Send =>
   (commands) => {
     const [[name, ...args] = ['']] = commands
-    const waits: Command[] = awaitedCount === undefined || name === 'GET' ? [] : [['WAIT', `${awaitedCount}`, '0']]
-    if (commands.length + waits.length === 1) return redis.call(name, ...args)
-    const all = commands.length === 1 ? commands : [['MULTI'], ...commands, ['EXEC']]
-    return sent(redis.pipeline([...all, ...waits].map(([first = '', ...rest]) => [first.toLowerCase(), ...rest])))
+    if (commands.length === 1) return redis.call(name, ...args)
+    return sent(redis.multi(commands.map(([first, ...rest]) => [first.toLowerCase(), ...rest])))
   }
 
 export const throughInsi =

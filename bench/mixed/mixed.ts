@@ -74,22 +74,19 @@ async function compareWithValkey(insi: Target, simulation: Simulation, runCount:
   await using running = new AsyncDisposableStack()
   const valkey = running.adopt(await startValkey(true, NODES - 1, simulation), (one) => one.stop())
   const proxy = running.adopt(await withWait(valkey, simulation), (one) => one.stop())
-  const primary = { ...valkey, redisPort: await simulation.routeTo(valkey.redisPort ?? 0) }
   const clients = running.use(new Clients())
   const senders = {
     'Insi, ioredis': throughIoredis(clients.ioredis(onFollower(insi))),
     'Insi, insi-client': throughInsi(clients.insi(onFollower(insi))),
-    'Valkey, WAIT after each write': throughIoredis(clients.ioredis(primary), valkey.awaitedCount),
     'Valkey, WAIT after each batch': throughIoredis(clients.ioredis(proxy)),
   }
   const costsMs = await costsOf(Object.values(senders).map(application), runCount)
-  const [eachWriteMs = 0, eachBatchMs = 0] = costsMs.slice(-2)
-  console.log(`\n| ${APPLICATION}, ${CALLERS} callers | operations a second | ÷ each write | ÷ each batch |`)
-  console.log('|---|---|---|---|')
+  const peerMs = costsMs.at(-1) ?? 0
+  console.log(`\n| ${APPLICATION}, ${CALLERS} callers | operations a second | ÷ Valkey |`)
+  console.log('|---|---|---|')
   for (const [at, name] of Object.keys(senders).entries()) {
     const costMs = costsMs[at] ?? 0
-    const ratios = [eachWriteMs, eachBatchMs].map((peerMs) => (peerMs / costMs).toFixed(2))
-    console.log(`| ${name} | ${Math.round(1_000 / costMs)} | ${ratios.join(' | ')} |`)
+    console.log(`| ${name} | ${Math.round(1_000 / costMs)} | ${(peerMs / costMs).toFixed(2)} |`)
   }
 }
 
