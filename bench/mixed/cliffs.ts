@@ -14,7 +14,7 @@ export interface Cliff {
   readonly unit?: string
   /** Replaces the usual delay of a sync. */
   readonly syncMs?: number
-  /** Uses a node of its own, because a round between nodes for each request would hide the difference. */
+  /** Runs on a single node, because the round trips between nodes would hide the difference. */
   readonly isAlone?: boolean
   open(leader: Target, clients: Clients): Promise<readonly [load: Meter, baseline: Meter]>
 }

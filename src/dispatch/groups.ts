@@ -104,7 +104,7 @@ export function groupAt(
   return isReading || group.length === 1 ? group : withinBudget(connection, group)
 }
 
-/** The first requests, as far as they are of the same kind. Each transaction is a kind of its own. */
+/** The leading requests of the same kind. A transaction is always returned alone. */
 export function firstRunOf(requests: readonly Request[], kindOf: (request: Request) => unknown): readonly Request[] {
   const first = must(requests[0], 'a group is not empty')
   if (first.transaction !== undefined) return [first]

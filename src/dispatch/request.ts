@@ -32,7 +32,7 @@ export interface Request {
   readonly places: readonly Place[]
   /** Why it cannot run. */
   readonly error: Error | null
-  /** Only for the EXEC of a transaction that has arrived whole. The request then stands for all of it, and so do its plan and places. */
+  /** Set on the EXEC of a transaction that arrived in one piece. The plan and the places then cover all its commands. */
   readonly transaction?: { readonly multi: Request; readonly queued: readonly Request[] }
 }
 

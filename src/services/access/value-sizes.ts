@@ -21,8 +21,8 @@ const isLimited = ({ rules }: Granted['grants'][number]): boolean =>
   rules.some(({ maxValueBytes }) => maxValueBytes !== undefined)
 
 /**
- * How much of a command's reply is stored for retries. A tenant's results share their room, so whoever cannot store large values cannot store
- * large replies either.
+ * How much of a command's reply is stored for retries. All callers of a tenant share that space, so a caller with a size limit also has one
+ * for replies.
  */
 export function storedReplyBytesMaxOf(caller: Granted): number {
   if (mayWriteKeys(caller, 'write') && !hasSizeLimit(caller)) return Infinity
