@@ -3,7 +3,7 @@
 import { ERRORS } from '../../src/contract/errors.ts'
 import type { ErrorEntry } from '../../src/contract/errors.ts'
 import { routeBodyBytesMax } from '../../src/http/endpoints.ts'
-import { KEY_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX_DEFAULT } from '../../src/contract/limits.ts'
+import { JSON_VALUES_MAX, KEY_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX_DEFAULT } from '../../src/contract/limits.ts'
 import type { FieldType } from '../../src/contract/field-schemas.ts'
 import type { RequestField, Method, Route } from '../../src/contract/route.ts'
 import { ROUTES } from '../../src/contract/routes.ts'
@@ -220,6 +220,11 @@ describe.each(named(WITH_BODY))('%s', (_name, route) => {
       expectRefusal(await post(whole.slice(0, length)), 'INVALID_JSON')
   })
 
+  test('refuses a body with too many values', async () => {
+    const answer = await post('['.repeat(2 * JSON_VALUES_MAX))
+    expect([answer.status, answer.json()]).toMatchObject([413, { error_type: 'BODY_TOO_LARGE' }])
+  })
+
   test.each(
     sampled([
       '[]',
@@ -233,9 +238,9 @@ describe.each(named(WITH_BODY))('%s', (_name, route) => {
       '\u0000',
       '<a/>',
       'a=b',
-      '['.repeat(100_000),
+      '['.repeat(JSON_VALUES_MAX / 2),
     ]),
-  )('refuses the body %j, which is not a single JSON object', async (body) => {
+  )('refuses body %#, which is not a single JSON object', async (body) => {
     expectRefusal(await post(body), 'INVALID_JSON')
   })
 
