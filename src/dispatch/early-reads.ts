@@ -1,68 +1,65 @@
-// Keeps the large replies of a transaction out of its receipt, and so out of the log. The client's node reads them first, and the job watches
-// their keys instead. If one has changed, or this node was behind, the job does nothing, and the whole transaction is sent.
+// Keeps large replies out of the receipts of jobs, and so out of the log. The client's node reads them first, and sends the revisions of their
+// keys. The leader only runs such a read if one of these has changed, or this node was behind.
 import { SEED_COUNT } from '../executor/formats.ts'
-import type { Seen } from '../executor/formats.ts'
+import type { JobCommand, JobPart, Outcome, Seen, Submitted } from '../executor/formats.ts'
 import { hasFlag } from '../redis/commands/command.ts'
 import type { RedisConnection } from '../redis/session/connection.ts'
 import { placeId } from '../state/claims.ts'
 import { readFetched } from '../state/fetching.ts'
 import { BriefReads } from './brief-reads.ts'
-import { onlyReads, placesOfReads } from './request.ts'
+import { readsLargerThan } from './joined-reads.ts'
+import { isIdempotent, onlyReads, placesOfReads } from './request.ts'
 import type { Request } from './request.ts'
 
-/** A reply up to this size is not worth watching its keys. */
+/** A reply up to this size is not worth reading twice. */
 const REPLY_BYTES_MAX = 1024
-const WATCHED_COUNT_MAX = 256
-/** A key that has changed is probably busy, and each miss costs a trip to the leader. */
-const SKIPPED_COUNT = 64
-const leftToSkip = new WeakMap<RedisConnection, number>()
+const KEY_COUNT_MAX = 256
 
-export const noteMiss = (connection: RedisConnection): void => void leftToSkip.set(connection, SKIPPED_COUNT)
-
-export interface EarlyReads {
-  readonly replies: ReadonlyMap<Request, Buffer>
-  readonly watched: readonly Seen[]
-}
-
-/** Whether it can only change the keys that it names. */
-const isPlain = ({ command, context, error, places, plan }: Request): boolean =>
-  error === null && context.space === 'value' && (plan !== null || places.length > 0) && !hasFlag(command, 'fills-key')
+/** Adds the replies that the leader has left out. */
+type Complete = (submitted: Submitted, outcome: Outcome) => Outcome
 
 const idsOf = (request: Request): string[] =>
   request.command.access === 'publish' ? [] : placesOfReads([request]).map(({ key, space }) => placeId(space, key))
 
-/** Leaves out the reads of keys that the transaction changes, because others often change those too. */
-export async function readEarly(connection: RedisConnection, requests: readonly Request[]): Promise<EarlyReads> {
-  const early = { replies: new Map<Request, Buffer>(), watched: [] as Seen[] }
-  if (!requests.some(onlyReads) || !requests.every(isPlain)) return early
-  const skipped = leftToSkip.get(connection) ?? 0
-  if (skipped > 0) {
-    leftToSkip.set(connection, skipped - 1)
-    return early
-  }
-  const { random, reader, services } = connection.deps
+/** It can change the database or the protocol of the commands after it. */
+const isOfSession = ({ command }: Request): boolean => command.serve !== undefined
+
+const isCandidate = ({ command, context, places, plan }: Request): boolean =>
+  context.space === 'value' && (plan !== null || places.length > 0) && !hasFlag(command, 'depends-on-time')
+
+/** Sets `known` in `parts`, which has one item for each request. Undefined if it has read nothing. */
+export async function readEarly(
+  connection: RedisConnection,
+  requests: readonly Request[],
+  parts: readonly (JobPart | Error | null)[],
+): Promise<Complete | undefined> {
+  const { random, reader, replicator, services } = connection.deps
   const { tenantId } = connection.caller
+  // A single node stores no replies. The retry for an idempotency key can reach another node.
+  if (replicator.channel.memberCount <= 1 || isIdempotent(connection) || requests.some(isOfSession)) return undefined
+  const large = new Set(await readsLargerThan(connection, requests.filter(isCandidate), REPLY_BYTES_MAX))
+  if (large.size === 0) return undefined
   const written = new Set(requests.filter((one) => !onlyReads(one)).flatMap(idsOf))
-  const reads = requests.filter(
-    (one) => onlyReads(one) && !hasFlag(one.command, 'depends-on-time') && !idsOf(one).some((id) => written.has(id)),
-  )
-  const [trials, brief] = [new BriefReads(connection, reader), new BriefReads(connection, reader)]
-  const read = async (request: Request): Promise<void> => {
-    const [seed, places] = [random.int(SEED_COUNT), placesOfReads([request])]
-    const trial = await readFetched(reader, tenantId, () => trials.tryOut(request, seed), places)
-    if (!Buffer.isBuffer(trial) || trial.length <= REPLY_BYTES_MAX) return
-    // Unlike the trial, this counts as a hit, and creates cursors.
-    const keep = (): void => {
-      if (services.locks.isLocked(tenantId, ['value'])) return
-      const seen: Seen[] = (brief.seen = [])
-      const reply = brief.run(request, seed)
-      if (!Buffer.isBuffer(reply) || early.watched.length + seen.length > WATCHED_COUNT_MAX) return
-      early.replies.set(request, reply)
-      early.watched.push(...seen)
-    }
-    await readFetched(reader, tenantId, keep, places)
+  const replies = new Map<JobCommand, Buffer>()
+  const brief = new BriefReads(connection, reader)
+  let keyCount = 0
+  const read = (request: Request, { command }: JobPart): void => {
+    if (services.locks.isLocked(tenantId, ['value'])) return
+    const seen: Seen[] = (brief.seen = [])
+    const reply = brief.run(request, random.int(SEED_COUNT))
+    if (!Buffer.isBuffer(reply) || (keyCount += seen.length) > KEY_COUNT_MAX) return
+    command.known = seen
+    replies.set(command, reply)
   }
+  const reading = requests.flatMap((request, at) => {
+    const part = parts[at]
+    if (!large.has(request) || !part || part instanceof Error || idsOf(request).some((id) => written.has(id))) return []
+    return readFetched(reader, tenantId, () => read(request, part), placesOfReads([request]))
+  })
   // The job reports what is wrong with a record.
-  await Promise.allSettled(reads.slice(0, WATCHED_COUNT_MAX).map(read))
-  return early
+  await Promise.allSettled(reading)
+  return ({ job: { commands } }, outcome) => {
+    const all = outcome.replies?.map((one, at) => (one.length === 0 && replies.get(commands[at] as JobCommand)) || one)
+    return { ...outcome, replies: all ?? null }
+  }
 }

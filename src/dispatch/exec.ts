@@ -2,7 +2,7 @@
 import { must } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
 import { BRIEF_KEYS_MAX, OWN_REPLY_BYTES_MAX } from '../contract/limits.ts'
-import type { Job, JobCommand, JobPart, Outcome } from '../executor/formats.ts'
+import type { JobCommand, JobPart } from '../executor/formats.ts'
 import { keyNamesOf } from '../redis/commands/command.ts'
 import { compareOf, isRead } from '../redis/commands/plan.ts'
 import type { PlanContext } from '../redis/commands/plan.ts'
@@ -18,7 +18,7 @@ import type { Queued } from '../redis/session/transaction.ts'
 import { isRenewal } from '../services/requests/caller.ts'
 import type { SessionAdmission } from './admit.ts'
 import { isDirect, writeTogether } from './direct-write.ts'
-import { noteMiss, readEarly } from './early-reads.ts'
+import { readEarly } from './early-reads.ts'
 import { jobOf, partOrErrorOf, reportOf, runningMsOf, withReceivers } from './job.ts'
 import { readAll, readInThread } from './local-read.ts'
 import {
@@ -172,7 +172,7 @@ export async function runTransaction(
 }
 
 async function runAsJob(...[context, requests, runOwn]: Parameters<typeof runTransaction>): Promise<void> {
-  const { deps, out, transaction } = context.connection
+  const { out, transaction } = context.connection
   const parts = await partsOf(context, requests)
   const hasKey = isIdempotent(context.connection)
   // Each attempt must send the same commands, or the remembered replies would not fit.
@@ -184,34 +184,13 @@ async function runAsJob(...[context, requests, runOwn]: Parameters<typeof runTra
   const isLocal =
     transaction.watched.length === 0 &&
     requests.every(({ command }) => command.access === 'get' && command.wait === undefined)
-  const send = (some: readonly JobPart[], watched: Job['watched']): Promise<Outcome> => {
-    const job = jobOf(context, some, { version, watched })
-    return (isLocal ? readInThread(context, job) : context.jobs.run(job)).catch((error: unknown) => {
-      context.onFailedTransaction(requests, runningMsOf(sent))
-      throw error
-    })
-  }
-  const withoutLargeReplies = async (): Promise<Outcome | null> => {
-    const early = await readEarly(context.connection, requests)
-    if (early.replies.size === 0) return null
-    const known = requests.map((request) => early.replies.get(request))
-    const rest = await send(
-      sent.filter((_, at) => known[at] === undefined),
-      early.watched,
-    )
-    const left = rest.replies?.values()
-    if (left === undefined) noteMiss(context.connection)
-    return left ? { ...rest, replies: known.map((one) => one ?? must(left.next().value, 'it has a reply')) } : null
-  }
-  // A single node stores no replies.
-  const mayReadEarly =
-    !isLocal &&
-    !hasKey &&
-    transaction.watched.length === 0 &&
-    sent.length === requests.length &&
-    deps.replicator.channel.memberCount > 1
-  const outcome = (mayReadEarly && (await withoutLargeReplies())) || (await send(sent, transaction.watched))
-  const { replies } = outcome
+  const complete = isLocal ? undefined : await readEarly(context.connection, requests, parts)
+  const job = jobOf(context, sent, { version, watched: transaction.watched })
+  const outcome = await (isLocal ? readInThread(context, job) : context.jobs.run(job)).catch((error: unknown) => {
+    context.onFailedTransaction(requests, runningMsOf(sent))
+    throw error
+  })
+  const { replies } = complete?.(job, outcome) ?? outcome
   if (replies === null) return out.nullArray()
   context.report(outcome)
   await writeReplies(context, requests, runOwn, { parts, replies, version })

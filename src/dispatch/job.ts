@@ -13,7 +13,8 @@ import { isError } from '../redis/protocol/reply-writer.ts'
 import { requiringSame } from '../services/requests/idempotency.ts'
 import { accepted } from '../state/commands/commands.ts'
 import type { CommandResult } from '../state/commands/commands.ts'
-import { REPLY_BYTES_AT_ONCE, isIdempotent } from './request.ts'
+import { readEarly } from './early-reads.ts'
+import { REPLY_BYTES_AT_ONCE, commandsOf, isIdempotent } from './request.ts'
 import type { DispatchContext, Request } from './request.ts'
 
 const NO_BYTES = Buffer.alloc(0)
@@ -27,12 +28,15 @@ export async function runJobs(context: DispatchContext, requests: readonly Reque
     for (const one of request.transaction?.queued ?? [request]) parts.push(await partOrErrorOf(context, one))
     allParts.push(parts)
   }
+  const complete = await readEarly(connection, commandsOf(requests), allParts.flat())
+  const run = (job: Submitted): Promise<Outcome> =>
+    complete === undefined ? jobs.run(job) : jobs.run(job).then((outcome) => complete(job, outcome))
   let isCut = false
   const isWanted = (): boolean => !isCut && !connection.hasQuit
   const running = allParts.map((parts, at) =>
     parts[0] instanceof Error && requests[at]?.transaction === undefined
       ? parts[0]
-      : jobs.run({ ...jobOf(context, parts.filter(isPart)), isWanted }).catch(asError),
+      : run({ ...jobOf(context, parts.filter(isPart)), isWanted }).catch(asError),
   )
   for (const request of requests) {
     const parts = must(allParts.shift(), 'each request has parts')

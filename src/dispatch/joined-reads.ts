@@ -21,6 +21,7 @@ const WORK_BYTES_MAX = 512 * 1024
 /** These do not count as work, because a write can have as many. */
 const FREE_ARGUMENTS_MAX = 512
 const TRIALS_PER_TURN = 32
+const EARLY_TRIALS_MAX = 256
 
 interface Cost {
   readonly replyBytes: number
@@ -70,6 +71,17 @@ async function untilSpent(
     if (isWrite) end = at + 1
   }
   return group.slice(0, end)
+}
+
+/** The reads among `requests` whose trial had a larger reply, or has not ended. */
+export async function readsLargerThan(
+  connection: RedisConnection,
+  requests: readonly Request[],
+  replyBytes: number,
+): Promise<Request[]> {
+  const reads = requests.filter(isRead)
+  if (!reads.every((one) => costs.has(one))) await tryOut(connection, reads.slice(0, EARLY_TRIALS_MAX))
+  return reads.filter((one) => (costs.get(one)?.replyBytes ?? 0) > replyBytes)
 }
 
 /** Tries the first read, and as many others as fit into one turn. This node may be a little behind, which changes no result. */

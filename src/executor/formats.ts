@@ -118,6 +118,8 @@ export interface JobCommand {
   readonly text: Buffer | null
   /** The client's node sets this before the job has its outcome or fails, if the executor has reported anything. */
   report?: CommandReport
+  /** The keys of a read whose reply the client's node already has. If they are unchanged, it does not run, and its reply is empty. */
+  known?: readonly Seen[]
 }
 
 /** A command with the keys that it will probably read. */
@@ -207,11 +209,14 @@ const longList = <Item>(item: Field<Item>) => list(item, Infinity)
 const jobHead = struct({ grants, version: uint, number: uint, watched: list(seen) })
 const textAt = nullable(uint)
 const textList = payloadOf('jobs', list(buffer))
+/** `commandAt` counts the commands of all jobs. A leader of 0.8.0 ignores this, and runs them. */
+const knownReads = list(struct({ commandAt: uint, keys: list(seen) }))
 const jobList = payloadOf(
   'jobs',
   struct({
     texts: list(buffer),
     jobs: list(struct({ ...jobHead.fields, commands: longList(struct({ args: longList(buffer), textAt })) })),
+    knownReads: added(nullable(knownReads), null),
   }),
 )
 const ARGUMENTS_PER_TURN = 8_192
@@ -222,11 +227,14 @@ export async function encodeJobs(all: readonly Job[], pause: () => Promise<void>
   const texts = new Map<Buffer, number>()
   const pieces: Buffer[] = []
   let writer = new ByteWriter(WRITER_BYTES).varint(all.length)
-  let workCount = 0
+  const reads: ValueOf<typeof knownReads>[number][] = []
+  let [workCount, commandAt] = [0, 0]
   for (const job of all) {
     jobHead.write(writer, job)
     writer.varint(job.commands.length)
-    for (const { args, text } of job.commands) {
+    for (const { args, known, text } of job.commands) {
+      if (known !== undefined) reads.push({ commandAt, keys: known })
+      commandAt += 1
       writer.varint(args.length)
       for (const one of args) {
         writer.varint(one.length)
@@ -242,6 +250,7 @@ export async function encodeJobs(all: readonly Job[], pause: () => Promise<void>
       textAt.write(writer, text && (texts.get(text) ?? null))
     }
   }
+  if (reads.length > 0) nullable(knownReads).write(writer, reads)
   return [textList.encode([...texts.keys()]), ...pieces, writer.finish()]
 }
 
@@ -257,14 +266,18 @@ export function textsIn(jobs: Buffer) {
 export const hasScripts = (jobs: Buffer): boolean => jobs[1] !== 0
 
 export function decodeJobs(data: Buffer): Job[] {
-  const { jobs, texts } = jobList.decode(data)
-  return jobs.map((job) => ({
+  const { jobs, knownReads, texts } = jobList.decode(data)
+  const all = jobs.map((job) => ({
     ...job,
-    commands: job.commands.map(({ args, textAt }) => ({
+    commands: job.commands.map(({ args, textAt }): JobCommand => ({
       args,
       text: textAt === null ? null : (texts[textAt] ?? null),
     })),
   }))
+  if (knownReads === null) return all
+  const commands = all.flatMap((job) => job.commands)
+  for (const { commandAt, keys } of knownReads) must(commands[commandAt], 'the command exists').known = keys
+  return all
 }
 
 /** Unless `code` is that of an InsiError, `text` is sent to the client as it is. */

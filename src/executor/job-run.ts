@@ -100,8 +100,9 @@ export class JobRun {
     const out = new ReplyWriter()
     out.version = version === 3 ? 3 : 2
     const { replyBytesMax } = this.#parts.batch.batchLimits
-    return commands.map(({ args, text }, commandAt) => {
+    return commands.map(({ args, known, text }, commandAt) => {
       try {
+        if (known?.every((one) => this.#parts.overlay.isUnchanged(one)) === true) return []
         if (args[0]?.length === 0) this.#sweep(out, args, scope)
         else if (text === null) this.#command(out, withoutScript(lookUp(args)), args, scope)
         else this.#script(out, args, text, scope)

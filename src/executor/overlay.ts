@@ -151,10 +151,11 @@ export class Overlay {
     }
   }
 
-  /** Whether neither other clients nor earlier jobs have changed the key. */
+  /** Whether neither other clients nor earlier commands of the batch have changed the key. */
   isUnchanged({ key, revision, space }: Seen): boolean {
     const stored = this.#read(space, key).found
-    return stored.revision === revision && !stored.isLost && !this.#changes.has(placeId(space, key))
+    const isChanged = this.#changes.has(placeId(space, key)) || this.isFlushed(space, key)
+    return stored.revision === revision && !stored.isLost && !isChanged
   }
 
   exists(space: Space, key: Buffer): boolean {

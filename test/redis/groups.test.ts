@@ -207,6 +207,7 @@ test('large replies leave few receipts, which share their room with the results 
   const { clock, reader } = node.http.parts
   const busy = await node.connect(await node.http.createKey())
   await busy.send('SET', 'large', 'x'.repeat(250_000))
+  const read = ['EVAL', 'return redis.call("GET", "large")', '0']
   // A receipt replaces the one with the same ID.
   const ids = new Set<string>()
   const recall = reader.recall.bind(reader)
@@ -214,7 +215,7 @@ test('large replies leave few receipts, which share their room with the results 
   const { monotonicMs } = clock
   let nowMs = Math.ceil(monotonicMs())
   clock.monotonicMs = () => nowMs
-  for (let second = 0; second < 16; second += 1, nowMs += 1_000) await busy.sendAll([WRITE, ['GET', 'large'], WRITE])
+  for (let second = 0; second < 16; second += 1, nowMs += 1_000) await busy.sendAll([WRITE, read, WRITE])
   clock.monotonicMs = monotonicMs
   expect(ids.size).toBe(2)
 })

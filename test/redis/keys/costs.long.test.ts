@@ -102,6 +102,8 @@ describe.each([false, true])('cold: %s', (isCold) => {
     ['GET page', 'HINCRBY stats views 1'],
     ['HINCRBY stats views 1', 'GET page'],
     ['INCR count', 'GET page', 'INCR count'],
+    ['HINCRBY stats views 1', 'GET page', 'INCR count'],
+    ['EVAL return(1) 0', 'GET page', 'GET page', 'INCR count'],
   ])('what is read stays out of the log: %#', async (...lines) => {
     const { logBytes, replies } = await costOf(lines, isCold)
     expect(replies).toContain(PAGE)
@@ -303,4 +305,33 @@ test('a transaction runs once, with the new value, if a large one changes on its
     Object.defineProperties(Receipts.prototype, original),
   )
   expect(replies.at(-1)).toEqual(['new', 1])
+})
+
+test.each(['SET doc new', 'DEL doc', 'FLUSHDB'])(
+  'a large read between writes sees the %s of another client',
+  async (write) => {
+    const [own, other] = await node.http.createKey().then((key) => Promise.all([node.connect(key), node.connect(key)]))
+    await run([`MSET doc ${PAGE} page ${PAGE}`], own)
+    const original = Object.getOwnPropertyDescriptors(Receipts.prototype)
+    Receipts.prototype.once = (_, work) => {
+      Object.defineProperties(Receipts.prototype, original)
+      return other.line(write).then(work)
+    }
+    const replies = await run(['LPUSH jobs x', 'GET doc', 'GET page', 'LPUSH jobs x'], own)
+    expect(replies).toEqual([1, ...(await run(['GET doc', 'GET page'], own)), 2])
+    expect(replies[1]).not.toBe(PAGE)
+  },
+)
+
+test.each([
+  'EVAL redis.call("SET","doc","new") 0',
+  'EVAL redis.call("FLUSHDB") 0',
+  'MULTI; EVAL redis.call("FLUSHDB") 0; GET doc; EXEC',
+])('a large read between writes sees what its own %s has done, and no later write', async (write) => {
+  const own = await node.connect(await node.http.createKey())
+  const lines = ['LPUSH jobs x', 'GET doc', ...write.split('; '), 'GET doc', 'LPUSH jobs x']
+  await run([`SET doc ${PAGE}`], own)
+  const [, before, ...after] = await run(lines, own)
+  expect([before, after.at(-2)]).toEqual([PAGE, await own.line('GET doc')])
+  expect(after.flat()).not.toContain(PAGE)
 })
