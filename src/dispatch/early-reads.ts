@@ -1,4 +1,4 @@
-// Keeps large replies out of the receipts of jobs, and so out of the log. The client's node reads them first, and sends the revisions of their
+// Keeps large replies out of the executor, its receipts and the log. The client's node reads them first, and sends the revisions of their
 // keys. The leader only runs such a read if one of these has changed, or this node was behind.
 import { SEED_COUNT } from '../executor/formats.ts'
 import type { JobCommand, JobPart, Outcome, Seen, Submitted } from '../executor/formats.ts'
@@ -33,10 +33,10 @@ export async function readEarly(
   requests: readonly Request[],
   parts: readonly (JobPart | Error | null)[],
 ): Promise<Complete | undefined> {
-  const { random, reader, replicator, services } = connection.deps
+  const { random, reader, services } = connection.deps
   const { tenantId } = connection.caller
-  // A single node stores no replies. The retry for an idempotency key can reach another node.
-  if (replicator.channel.memberCount <= 1 || isIdempotent(connection) || requests.some(isOfSession)) return undefined
+  // The retry for an idempotency key can reach another node.
+  if (isIdempotent(connection) || requests.some(isOfSession)) return undefined
   const large = new Set(await readsLargerThan(connection, requests.filter(isCandidate), REPLY_BYTES_MAX))
   if (large.size === 0) return undefined
   const written = new Set(requests.filter((one) => !onlyReads(one)).flatMap(idsOf))
