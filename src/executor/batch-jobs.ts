@@ -34,6 +34,11 @@ export class BatchJobs {
     this.#jobCounts = batch.requests.some((one) => one.wantsChanged) ? new Map() : null
   }
 
+  /** The index of the request whose job was yielded last. */
+  get requestAt(): number {
+    return this.#outcomes.length - 1
+  }
+
   /** Yields each job before it runs, until the batch is full. The caller can stop before any but the first. */
   *run(): Generator<Job, void> {
     const batch = this.#batch

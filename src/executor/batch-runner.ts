@@ -8,7 +8,7 @@ import { insiError } from '../contract/errors.ts'
 import { BOTH_SPACES } from '../contract/limits.ts'
 import type { Space } from '../contract/limits.ts'
 import type { RedisDeps } from '../redis/nodes/deps.ts'
-import { RedisError } from '../redis/protocol/errors.ts'
+import { RedisError, TooSlow } from '../redis/protocol/errors.ts'
 import type { Caller } from '../services/requests/caller.ts'
 import { KeyedSemaphore } from '../services/requests/keyed-semaphore.ts'
 import type { OpenCommit } from '../services/values/large-commits.ts'
@@ -107,7 +107,12 @@ export class BatchRunner {
         .untilFree(batch[0].request.tenantId, BOTH_SPACES)
         .then(() => ({ type: 'half-applied' }), failed)
     // A script that has run out of time may only have been paused with its node.
-    return failed(claim?.isWanted() === false && error instanceof RedisError ? insiError('NO_LEADER') : error)
+    if (claim?.isWanted() === false && error instanceof RedisError) return failed(insiError('NO_LEADER'))
+    const requestAt = error instanceof TooSlow ? error.requestAt : undefined
+    const slow = requestAt === undefined ? undefined : batch.filter((one) => !endings.has(one))[requestAt]
+    if (slow === undefined) return failed(error)
+    endings.set(slow, { type: 'failed', error, isShared: false })
+    return NOT_RUN
   }
 
   async #attempts(run: Run): Promise<Ending> {

@@ -26,6 +26,10 @@ function onProgress(sizeBytes: number | null): void {
   else garbage.onProgress(sizeBytes)
 }
 
+function onRequest(at: number): void {
+  signal[2] = at
+}
+
 function send(bytes: Buffer, about: Omit<ThreadMessage, 'data'>): void {
   const [data, moved] = movable(bytes)
   parentPort?.postMessage({ ...about, data } satisfies ThreadMessage, moved)
@@ -49,7 +53,7 @@ function requireMemory(wantedBytes: number): void {
 function serve(readValue?: ReadValue): void {
   parentPort?.on('message', (batch: Uint8Array) => {
     const before = process.threadCpuUsage()
-    const effects = runBatch(lua, systemClock, bufferOf(batch), ask, readValue, onProgress, requireMemory)
+    const effects = runBatch(lua, systemClock, bufferOf(batch), ask, readValue, onProgress, requireMemory, onRequest)
     const { system, user } = process.threadCpuUsage(before)
     const hasGarbage = kind === 'large' || Atomics.load(signal, 1) >= MUCH_KIB
     send(effects, { isDone: true, processorMs: (system + user) / 1000 })

@@ -200,8 +200,8 @@ export class Executor {
     const durationMs = clock.monotonicMs() - startMs
     const isLarge = state?.turn === 'held'
     if (time !== undefined) this.#throttle.charge(first, isLarge ? durationMs : time.usedMs - startUsedMs)
-    for (const { one } of queue)
-      one.queueRunningMs += isLarge || wasStopped(endings.get(first)) ? durationMs : runningMs
+    const waitedMs = isLarge || endings.values().some(wasStopped) ? durationMs : runningMs
+    for (const { one } of queue) one.queueRunningMs += waitedMs
     for (const [one, ending] of endings) {
       if (wasStopped(ending)) one.reports = [reportOfStopped(durationMs)]
       advance(one, ending)

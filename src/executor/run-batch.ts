@@ -40,6 +40,8 @@ function effectsOf(
   onProgress?: (sizeBytes: number | null) => void,
   /** Throws a Refusal unless the node has this much memory left. */
   requireMemory?: (sizeBytes: number) => void,
+  /** Before each job, gets the index of its request. */
+  onRequest?: (at: number) => void,
 ): Effects {
   const batch = batchFormat.decode(encoded)
   lua.use(batch.tenantId)
@@ -71,6 +73,7 @@ function effectsOf(
   for (const _ of jobs.run()) {
     if (brief.stepCount > BRIEF_STEPS || lua.stepCount - startStepCount > FULL_STEPS) break
     brief.countMax = brief.stepCount + BRIEF_STEPS
+    onRequest?.(jobs.requestAt)
   }
   brief.countMax = Infinity
   lua.onSteps = overlay.onNeed = undefined

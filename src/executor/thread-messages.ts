@@ -6,7 +6,10 @@ export interface ThreadData {
   /** Each has its own threads, because otherwise a writer would have to wait for a new one. */
   readonly kind: 'writer' | 'reader' | 'large'
   readonly answers: MessagePort
-  /** The first number becomes 1 when an answer has been sent. The second says how many KiB the batch has read and changed. */
+  /**
+   * The first number becomes 1 when an answer has been sent. The second says how many KiB the batch has read and changed. The third is the
+   * index of the request that is running.
+   */
   readonly signal: Int32Array
   /** Undefined if the thread has to ask for values too. */
   readonly store: StoreAddress | undefined

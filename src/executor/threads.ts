@@ -4,7 +4,7 @@ import { bufferOf } from '../base/bytes-map.ts'
 import type { Clock, Timer } from '../base/clock.ts'
 import { asError } from '../base/errors.ts'
 import { insiError } from '../contract/errors.ts'
-import { NoRoom, Shortage, outOfMemory } from '../redis/protocol/errors.ts'
+import { NoRoom, TooSlow, outOfMemory } from '../redis/protocol/errors.ts'
 import type { NodeMemory } from '../services/admission/memory/node-memory.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import type { SharedStore } from '../state/thread-reader.ts'
@@ -29,10 +29,10 @@ const LARGE_IDLE_MS_MAX = 60_000
 /** A thread keeps much of the memory that it has needed. While the node is short of it, those that have handled this much end soon. */
 const [GROWN_KIB, SHORT_IDLE_MS_MAX] = [1024, 1_000]
 
-const takesTooLong = (msMax: number, isOfSignedToken: boolean): Shortage =>
-  new Shortage(
+const takesTooLong = (msMax: number, isOfSignedToken: boolean, requestAt?: number): TooSlow =>
+  new TooSlow(
     `ERR the command or script takes too long. The limit${isOfSignedToken ? ' for a signed token' : ''} is ${msMax} ms. Nothing was changed. Split it`,
-    { limit: 'commandTime' },
+    requestAt,
   )
 
 interface Sort extends Pick<ThreadData, 'kind'> {
@@ -146,7 +146,7 @@ export class Threads implements Engine {
     return this.#reader?.sharedStore !== undefined
   }
 
-  /** Rejects with a Shortage if the batch takes too long. */
+  /** Rejects with TooSlow if the batch takes too long. */
   run(...[batch, answer, pool = 'value-writers', time, tenantId = 0]: Parameters<Engine['run']>): Promise<Buffer> {
     if (time?.isBrief === false && time.usedMs >= this.#msMax) return Promise.reject(takesTooLong(this.#msMax, true))
     const turns = this.#turns.get(pool) ?? new ThreadTurns(this.#clock)
@@ -174,7 +174,9 @@ export class Threads implements Engine {
     // The longest wait for an answer or pause of the process does not count, because it may be an outage.
     const startMs = this.#clock.monotonicMs()
     const sentKib = batch.length / 1024
-    signal[1] = 0
+    signal[1] = signal[2] = 0
+    // The request that runs at the first check gets the whole time, so it need not run again alone if it exceeds that.
+    let slow: { readonly requestAt: number; readonly sinceMs: number } | undefined
     let [askedMs, longestWaitMs] = [Number.POSITIVE_INFINITY, 0]
     let progress = { kib: 0, afterMs: 0 }
     let dueMs = this.#clock.monotonicMs() + CHECK_MS
@@ -187,10 +189,13 @@ export class Threads implements Engine {
       const earnedMs = Math.max(progress.afterMs, this.#msMax * Math.floor((sentKib + kib) / KIB_PER_TIME))
       const msMax = time === undefined ? Math.min(TIMES_MAX * this.#msMax, this.#msMax + earnedMs) : this.#msMax
       const usedMs = nowMs - startMs - longestWaitMs
+      const requestAt = Atomics.load(signal, 2)
+      slow ??= { requestAt, sinceMs: requestAt === 0 ? 0 : usedMs }
       if (kind === 'large' && this.#memory?.isExhausted() === true) reject(outOfMemory())
       else if (time?.isBrief === true) {
         if (usedMs >= BRIEF_MS_MAX) reject(new NoRoom())
-      } else if (usedMs + (time?.usedMs ?? 0) >= msMax) reject(takesTooLong(msMax, time !== undefined))
+      } else if (usedMs - slow.sinceMs + (time?.usedMs ?? 0) >= msMax)
+        reject(takesTooLong(msMax, time !== undefined, requestAt === slow.requestAt ? requestAt : undefined))
     })
     const reply = (data: Buffer): void => {
       longestWaitMs = Math.max(longestWaitMs, this.#clock.monotonicMs() - askedMs)
@@ -242,7 +247,7 @@ export class Threads implements Engine {
   /** Resolves when the thread can run scripts. */
   async #start({ kind, store }: Sort): Promise<Thread> {
     const { port1: answers, port2 } = new MessageChannel()
-    const signal = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT))
+    const signal = new Int32Array(new SharedArrayBuffer(3 * Int32Array.BYTES_PER_ELEMENT))
     const options = {
       name: 'scripts',
       workerData: { answers: port2, kind, signal, store: store?.address } satisfies ThreadData,
