@@ -45,7 +45,10 @@ export async function runBlocking(
     end: null,
   }
   const quit = (): void => {
-    if (connection.client.hasLeft) answer(request, new RedisError(HALF_CLOSED))
+    // Without a pipeline, closing is how a worker stops waiting. Its library would report an error to the application.
+    const [next] = connection.upcoming()
+    const isInPipeline = connection.isInPipeline || next !== undefined
+    if (connection.client.hasLeft && isInPipeline) answer(request, new RedisError(HALF_CLOSED))
     connection.quit()
   }
   connection.blocked = blocked

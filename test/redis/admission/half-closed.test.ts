@@ -123,6 +123,32 @@ describe('Redis', () => {
     },
   )
 
+  /** An error would reach the application, for example whenever a worker of BullMQ closes. */
+  describe('a client that has only sent a blocking command gets no reply', () => {
+    async function logIn() {
+      const connection = openRedis()
+      connection.socket.write(`AUTH ${token}\n`)
+      await until('it has logged in', () => connection.text !== '')
+      return connection
+    }
+
+    test('if it closes while the command waits', async () => {
+      const { all, socket } = await logIn()
+      socket.write('BZPOPMIN marker 0\n')
+      await eventually('it waits', async () => /blocked_clients:1/.exec((await command('INFO')) as string) ?? undefined)
+      socket.end()
+      expect(await all).toBe('+OK\r\n')
+    })
+
+    test('if it closes at once', async () => {
+      expect(await pipe(await logIn(), 'BZPOPMIN marker 0\n').all).toBe('+OK\r\n')
+    })
+
+    test('unless another command follows', async () => {
+      expect(await pipe(await logIn(), 'BZPOPMIN marker 0\nINCR n\n').all).toBe(`+OK\r\n${REFUSAL}`)
+    })
+  })
+
   test('a blocked command sees the close behind a large value', async () => {
     const { all } = pipeRedis(`BRPOP jobs 0\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$3000000\r\n${'x'.repeat(3_000_000)}\r\n`)
     expect(await all).toBe(`+OK\r\n${REFUSAL}`)
