@@ -14,6 +14,8 @@ import type { Request } from './request.ts'
 
 /** For the work of a group's reads, which holds up all writers of the tenant, and for those of their replies that enter the log. */
 const BUDGET_BYTES = 256 * 1024
+/** The cache has little room for receipts. Larger replies would push out the results of its idempotency keys. */
+const CACHE_REPLY_BYTES_MAX = 1024
 /** A byte in the log is sent to each node, and synced there. That costs about this many units of BriefWork. */
 const WORK_PER_BYTE = 32
 /** A trial ends after this much, in the units of BriefWork. Such a read fits into no group. */
@@ -61,7 +63,8 @@ async function untilSpent(
       // A trial says nothing about a key that is filled in the meantime, so a read that can stay out of the log waits for that.
       const mustWait = !isWrite && filled.size > 0 && namesOf(one).some((name) => filled.has(name))
       const cost = mustWait ? LONG : must(costs.get(one), 'it has been tried')
-      replyBytes += cost.replyBytes
+      replyBytes +=
+        one.context.space === 'cache' && cost.replyBytes > CACHE_REPLY_BYTES_MAX ? Infinity : cost.replyBytes
       workBytes += cost.workBytes
       if (workBytes > BUDGET_BYTES * WORK_PER_BYTE) break
     }

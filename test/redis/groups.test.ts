@@ -1,5 +1,7 @@
 // Whatever has arrived on a connection shares one commit, unless it must wait for something else, or the group's budget is used up.
+import { mock } from 'node:test'
 import { insiError } from '../../src/contract/errors.ts'
+import { Receipts } from '../../src/executor/receipts.ts'
 import { JobSender } from '../../src/executor/sending/job-sender.ts'
 import { waitOf } from '../../src/redis/commands/command.ts'
 import { lookUp } from '../../src/redis/commands/table.ts'
@@ -140,6 +142,19 @@ test.each(['HINCRBY h a 1; GET large', 'MULTI; HINCRBY h a 1; GET large; EXEC'])
     expect(logBytes / commits).toBeLessThan(256 * 1024)
   },
 )
+
+test('large reads between writes to the cache leave its room to the results of idempotency keys', async () => {
+  const cache = await node.connect(await node.http.createKey())
+  await cache.sendAll([
+    ['SELECT', '1'],
+    ['SET', 'page', PAGE],
+  ])
+  const receipts = mock.method(Receipts.prototype, 'ofBatch')
+  const replies = await cache.sendAll([WRITE, ['GET', 'page'], WRITE]).finally(() => receipts.mock.restore())
+  const stored = receipts.mock.calls.flatMap(({ arguments: [ran] }) => ran.flatMap(({ outcomes }) => outcomes))
+  expect(replies).toEqual([1, PAGE, 2])
+  expect(stored.map((one) => one.includes(PAGE))).toEqual([false, false])
+})
 
 test.each([
   'MULTI; INCR k; WRONG; EXEC',
