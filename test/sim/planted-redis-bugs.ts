@@ -2,6 +2,7 @@
 import type { Node } from '../../src/collections/nodes.ts'
 import { OverlayPages } from '../../src/collections/overlay-pages.ts'
 import { Executor } from '../../src/executor/executor.ts'
+import { Overlay } from '../../src/executor/overlay.ts'
 import { Tracker } from '../../src/redis/session/tracker.ts'
 import { WorkQueues } from '../../src/services/admission/work-queues.ts'
 import { Proposer } from '../../src/services/requests/proposer.ts'
@@ -15,6 +16,7 @@ import { followers } from './clients/followers.ts'
 import { impatient } from './clients/impatient.ts'
 import { largeCommits } from './clients/large-commits.ts'
 import { scripts } from './clients/scripts.ts'
+import { stringParts } from './clients/string-parts.ts'
 import { replaceMethod } from './replace-method.ts'
 import type { PlantedBug } from './world/sim-world.ts'
 
@@ -54,6 +56,18 @@ export const PLANTED_REDIS_BUGS: readonly PlantedBug[] = [
       replaceMethod(Proposer.prototype, 'submitFor', (submitFor) => {
         return function forFirst(this: Proposer, caller, ...rest) {
           return submitFor.call(this, { ...caller, otherKeyUuids: [] }, ...rest)
+        }
+      }),
+  },
+  {
+    name: 'early read used although its key has a newer revision',
+    seed: 2,
+    application: stringParts,
+    symptom: /an old value/,
+    activate: () =>
+      replaceMethod(Overlay.prototype, 'isUnchanged', () => {
+        return function ignoreRevision(this: Overlay, { key, space }) {
+          return !this.changedKeys(space).some((one) => one.equals(key))
         }
       }),
   },

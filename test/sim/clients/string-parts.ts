@@ -15,6 +15,10 @@ if n % 7 == 0 then redis.call("SET", "text", redis.call("GETRANGE", "text", 0, 9
 if n % 5 == 0 then redis.call("COPY", "text", "copy", "REPLACE") end
 return n`
 
+const GET = ['GET', 'text']
+/** Beside a write, the client's node reads the string without a barrier, and the leader checks its revision. */
+const READS = [[GET], [['MULTI'], ['HINCRBY', 'reads', 'count', '1'], GET, ['EXEC']]]
+
 export const stringParts: Application = (tenant) => {
   const { random, world } = tenant
   function numberOf(text: string): number {
@@ -27,12 +31,12 @@ export const stringParts: Application = (tenant) => {
     const n = tenant.counter('n', database)
     const send = (node: SimNode, ...words: string[]) => tenant.send(node, database, words)
     const get = async (node: SimNode): Promise<number | null> => {
-      const reply = await send(node, 'GET', 'text')
-      return reply === null ? null : numberOf(reply.slice(reply.indexOf('\n') + 1))
+      const reply = await tenant.send(node, database, ...random.pick(READS))
+      return reply === null ? null : numberOf(reply.slice(reply.indexOf('\n', reply.indexOf('$')) + 1))
     }
     const read = (node: SimNode) => n.read(() => get(node))
     tenant.repeat(2, 200, (node) => n.add(() => send(node, 'EVAL', ADD, '0').then(numberIn)))
-    tenant.repeat(1, 300, read)
+    tenant.repeat(2, 300, read)
     // These need no executor, and the model checks them.
     const others = [
       ['APPEND', 'copy', 'y'.repeat(1_500)],
