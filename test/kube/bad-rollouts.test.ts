@@ -16,7 +16,11 @@ const HELM_4 = given('INSI_HELM_4', 'the path of Helm 4')
 const release = new Release()
 const place = `--namespace=${release.namespace}`
 
-beforeAll(() => release.create(...VALUES))
+/** Helm does not wait for `minReadySeconds`. A pod that lacks them would be replaced before the last one. */
+const allAvailable = (): Promise<string> =>
+  release.kubectl('wait', 'statefulset/insi', '--for=jsonpath={.status.availableReplicas}=3', DEADLINE)
+
+beforeAll(() => release.create(...VALUES).then(allAvailable))
 afterAll(() => release.remove())
 
 const revisionOf = (pod: string): Promise<string> =>
@@ -65,6 +69,7 @@ async function expectRolledOut(): Promise<void> {
   expect(await ofSet('.spec.updateStrategy.rollingUpdate.partition')).toBe('0')
   const managers = await release.kubectl('get', 'statefulset/insi', '--show-managed-fields', '--output=yaml')
   expect(managers).not.toMatch(/manager: insi-reconciler|insi.io\/brake/)
+  await allAvailable()
 }
 
 step(
