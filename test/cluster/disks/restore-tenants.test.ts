@@ -35,7 +35,7 @@ async function rotate(key: string): Promise<string> {
 }
 
 beforeAll(async () => {
-  original = await ProcessCluster.running(1)
+  original = await ProcessCluster.running(1, { extraYaml: 'keepFormatsOf: 0.8.0\n' })
   for (const name of NAMES) {
     const body = { key_name: name, ...(name !== 'by-hand' && { owner: 'insi.insi,insi' }) }
     const answer = await original.call('node0', '/db/api/v1/admin/api/ensure', { private: true, body })
