@@ -118,6 +118,8 @@ export class Tenant {
     const node = this.random.pick(this.nodes)
     const { services } = node
     if (services === null || node.isStopping) return null
+    // The route for settings waits until every node has the change, but chooseCache() does not.
+    if (this.#login && node.redis?.deps.reader.tenant(this.caller.tenantId)?.cacheBits === 0) return null
     const { promise, reject, resolve } = Promise.withResolvers<unknown>()
     const check = clock.every(POLL_MS, () => node.services === services || resolve(null))
     // A paused process gets the request when it resumes.
