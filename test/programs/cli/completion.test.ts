@@ -56,7 +56,7 @@ test.each([
   [['watch', 'user:', '--s'], ['--since']],
   [
     ['set', 'key', 'value', '--'],
-    ['--ttl', '--file', '--db', '--key-encoding', '--help'],
+    ['--ttl', '--keep-ttl', '--file', '--db', '--key-encoding', '--help'],
   ],
   [['get', ''], []],
   [
