@@ -32,6 +32,7 @@ const [GROWN_KIB, SHORT_IDLE_MS_MAX] = [1024, 1_000]
 const takesTooLong = (msMax: number, isOfSignedToken: boolean, requestAt?: number): TooSlow =>
   new TooSlow(
     `ERR the command or script takes too long. The limit${isOfSignedToken ? ' for a signed token' : ''} is ${msMax} ms. Nothing was changed. Split it`,
+    { limit: 'commandTime' },
     requestAt,
   )
 
