@@ -1,6 +1,7 @@
 // Simulates a cluster: starts it, injects faults under load, repairs everything, waits until all nodes agree, and checks the results. A
 // second cluster then has to recover from a trouble; see recovery/recovery.ts. The seed determines the entire run.
 import { THRESHOLDS } from '../../src/executor/batch-limits.ts'
+import { ANSWER_MS_MAX } from '../../src/executor/sending/job-sender.ts'
 import { REPLICA_DEFAULTS } from '../support/nodes/replica-defaults.ts'
 import type { ReplicaOptions } from '../../src/replication/replica-options.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
@@ -219,7 +220,9 @@ class Simulation {
     await this.#finish('all requests end', stopped)
     for (const { check, name } of running) await this.#finish(`the last checks of ${name} pass`, check())
     await this.#rest()
-    await this.#until('all queues are empty', CONVERGE_MS_MAX, () => this.#nodes.every((node) => node.hasEmptyQueues))
+    // If its request and the cache's receipts were both lost, a job waits for a late answer, although its client has left.
+    const hasEmptyQueues = (): boolean => this.#nodes.every((node) => node.hasEmptyQueues)
+    await this.#until('all queues are empty', CONVERGE_MS_MAX + ANSWER_MS_MAX, hasEmptyQueues)
     for (const [name, { totalBytes }] of this.#nodes.flatMap(({ services }) => Object.entries(services?.memory ?? {})))
       if (totalBytes <= -1) this.#report(`more memory for ${name} was released than held`)
     await this.#until('all nodes converge', CONVERGE_MS_MAX, () => this.#isConverged() && areCopiesSettled(this.#nodes))

@@ -33,7 +33,7 @@ const FULL_BYTES = 1024 * 1024
 const ARGUMENT_OVERHEAD_BYTES = 16
 const HINTS_MAX = 2_048
 const HINT_BYTES_MAX = 512
-const ANSWER_MS_MAX = 60_000
+export const ANSWER_MS_MAX = 60_000
 /** How often the leader is asked for a reply that has not arrived completely. */
 const FETCHES_MAX = 5
 /** Receipts are forgotten by the age of their job stream's ID, so a job stream soon gets a new one. */
