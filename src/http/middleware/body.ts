@@ -43,12 +43,14 @@ export function readBody(arriving: ByteBudget, clock: Clock): Middleware {
     ctx.state.trace?.enter('body')
     requireJson(ctx)
     ctx.state.unparsed = arriving.begin(ctx.state.caller)
+    // It can arrive during a slow login.
+    const hasArrived = ctx.req.complete
     return collect(ctx, ctx.state.unparsed, bytesMax).then((body) => {
       // It may have to wait in a queue, and was probably not counted while it arrived.
       if (body.length > TINY_BODY_BYTES_MAX && body.length <= SMALL_BODY_BYTES_MAX)
         ctx.state.ticket.requireMemory(body.length)
       ctx.state.body = body
-      ctx.state.bodyEndMs = clock.monotonicMs()
+      ctx.state.bodyEndMs = hasArrived ? ctx.state.startedMs : clock.monotonicMs()
       ctx.state.valueCount = countValuesOf(ctx)
       return next()
     })

@@ -1,7 +1,6 @@
 // Makes pipelined requests take effect in the order in which the client sent them.
 import type { Socket } from 'node:net'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
-import { hasBody } from '../server.ts'
 import { RequestAborted } from './body.ts'
 
 /** A request that has not finished. */
@@ -23,8 +22,8 @@ export function keepOrder({ clock }: HttpDeps): Middleware {
     queues.set(socket, queue)
     socket.once('end', () => {
       const last = queue.at(-1)?.ctx
-      // A client only begins to wait when it has sent everything.
-      const sentMs = last && (hasBody(last.req) ? last.state.bodyEndMs : last.state.startedMs)
+      // A client only begins to wait when it has sent everything. A body that nobody has read yet is small, and came with its headers.
+      const sentMs = last && (last.req.readableDidRead ? last.state.bodyEndMs : last.state.startedMs)
       const nowMs = clock.monotonicMs()
       for (const { ctx } of queue) ctx.state.ticket.patienceMs = nowMs - (sentMs ?? nowMs)
     })

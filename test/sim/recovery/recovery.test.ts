@@ -44,3 +44,17 @@ test('a cluster recovers although the crowd returns just after the listener has 
   }
   expect((await checkRecovery({ seed: 189, scenario })).violation).toBeNull()
 })
+
+test('a cluster recovers although HTTP clients have given up while their login waited for a leader', async () => {
+  const scenario: Scenario = {
+    ...USUAL,
+    ...HARD,
+    trouble: 'no leader',
+    work: 'scripts',
+    keys: 'one key',
+    doors: ['http'],
+    role: 'follower',
+    batchMsMax: 30,
+  }
+  expect((await checkRecovery({ seed: 2, scenario })).violation).toBeNull()
+})
