@@ -228,7 +228,7 @@ export class HttpServer {
   }
 }
 
-export function hasBody({ headers }: http.IncomingMessage): boolean {
+function hasBody({ headers }: http.IncomingMessage): boolean {
   return headers['transfer-encoding'] !== undefined || (headers['content-length'] ?? '0') !== '0'
 }
 
