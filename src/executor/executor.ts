@@ -231,7 +231,7 @@ function advance(one: Pending, ending: Ending): void {
   else if (one.time !== undefined && ending.type === 'failed' && step.state.size === state.size) one.time.usedMs = 0
 }
 
-const wasStopped = (ending?: Ending): boolean => ending?.type === 'failed' && ending.error instanceof Shortage
+const wasStopped = (ending: Ending): boolean => ending.type === 'failed' && ending.error instanceof Shortage
 
 function reportsOf({ queueRunningMs, reports = [] }: Pending): Buffer | null {
   const all = queueRunningMs > 0 ? [...reports, reportOfQueue(queueRunningMs)] : reports

@@ -22,7 +22,7 @@ export function keepOrder({ clock }: HttpDeps): Middleware {
     queues.set(socket, queue)
     socket.once('end', () => {
       const last = queue.at(-1)?.ctx
-      // A client only begins to wait when it has sent everything. A body that nobody has read yet is small, and came with its headers.
+      // The wait starts at the end of the request. If its body is still unread, assume that it came with the headers.
       const sentMs = last && (last.req.readableDidRead ? last.state.bodyEndMs : last.state.startedMs)
       const nowMs = clock.monotonicMs()
       for (const { ctx } of queue) ctx.state.ticket.patienceMs = nowMs - (sentMs ?? nowMs)
