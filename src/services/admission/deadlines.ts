@@ -7,7 +7,7 @@ import type { TenantId } from '../../state/commands/commands.ts'
 import { NodeLoad, OVERLOADED_MS } from './node-load.ts'
 
 /** A client that closes its side sooner has not given up, and may still read its reply. Part of a timeout passes before the node reads. */
-const GIVING_UP_MS_MIN = 500
+export const GIVING_UP_MS_MIN = 500
 /** Fewer clients that give up, one soon after the other, do not overload a tenant. */
 const GIVING_UP_COUNT_MIN = 8
 /** How long work whose client is gone may wait. */

@@ -1,4 +1,4 @@
-// Checks that the recovery check finds known bugs, and runs it in two hard scenarios. seeds.test.ts runs it in random ones.
+// Checks that the recovery check finds known bugs, and runs it in hard scenarios. seeds.test.ts runs it in random ones.
 import { RECOVERY_BUGS } from './planted-bugs.ts'
 import { checkRecovery } from './recovery.ts'
 import type { Scenario } from './recovery.ts'
@@ -45,7 +45,10 @@ test('a cluster recovers although the crowd returns just after the listener has 
   expect((await checkRecovery({ seed: 189, scenario })).violation).toBeNull()
 })
 
-test('a cluster recovers although HTTP clients have given up while their login waited for a leader', async () => {
+test.each([
+  ['HTTP clients have given up while their login waited for a leader', 2],
+  ['most of each timeout passes in the kernel, so that clients seem to have only closed their side', 277],
+])('a cluster recovers although %s', async (_, seed) => {
   const scenario: Scenario = {
     ...USUAL,
     ...HARD,
@@ -56,5 +59,5 @@ test('a cluster recovers although HTTP clients have given up while their login w
     role: 'follower',
     batchMsMax: 30,
   }
-  expect((await checkRecovery({ seed: 2, scenario })).violation).toBeNull()
+  expect((await checkRecovery({ seed, scenario })).violation).toBeNull()
 })

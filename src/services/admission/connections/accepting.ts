@@ -8,7 +8,7 @@ import { Server as TlsServer } from 'node:tls'
 import type { Clock } from '../../../base/clock.ts'
 import { Fifo } from '../../../base/fifo.ts'
 import { LISTEN_BACKLOG } from '../../../contract/limits.ts'
-import { GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST, PAUSE_MS_MIN } from '../deadlines.ts'
+import { GIVING_UP_MS_MIN, GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST, PAUSE_MS_MIN } from '../deadlines.ts'
 import type { NodeLoad } from '../node-load.ts'
 import type { ListenerCapacity } from './connection-capacity.ts'
 import { socketInternals } from './socket-internals.ts'
@@ -120,7 +120,8 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     const count = arrivedCount
     const isArriving = count > seenCount
     const thrashing = nodeLoad?.thrashingAt(nowMs) ?? 0
-    if (load === 'normal' && thrashing > 0 && (isBehind() || wasCrowded())) setLoad('suspicious')
+    // A longer wait would hide that clients give up, because the node only sees the rest of their timeout.
+    if (load === 'normal' && thrashing > 0 && (busyMs > GIVING_UP_MS_MIN || wasCrowded())) setLoad('suspicious')
     const throttleMs = THROTTLE_MS * Math.max(1, thrashing)
     // A suspicious listener accepts many more than it serves, so that it soon reaches the fresh connections.
     const isDue = load === 'overloaded' ? nowMs - servedMs >= throttleMs : count >= BATCH_COUNT_MAX
