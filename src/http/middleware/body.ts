@@ -43,7 +43,7 @@ export function readBody(arriving: ByteBudget, clock: Clock): Middleware {
     ctx.state.trace?.enter('body')
     requireJson(ctx)
     ctx.state.unparsed = arriving.begin(ctx.state.caller)
-    // It can arrive during a slow login.
+    // The body can arrive during a slow login. Nothing shows when, so assume that it came with the headers.
     const hasArrived = ctx.req.complete
     return collect(ctx, ctx.state.unparsed, bytesMax).then((body) => {
       // It may have to wait in a queue, and was probably not counted while it arrived.
