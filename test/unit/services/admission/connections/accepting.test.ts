@@ -206,6 +206,15 @@ describe('a listener at which a connection arrives each millisecond', () => {
     expect(servedCount + run(0).length).toBe(300)
   })
 
+  test('is not slowed in longer bursts of connected clients, one soon after the other', () => {
+    const { clock, run } = flooded(0, () => Infinity)
+    for (let count = 0; count < 2; count += 1) {
+      const servedCount = run(1_000, 1 / 2).length
+      clock.advance(200)
+      expect(servedCount + run(0).length).toBe(1_000)
+    }
+  })
+
   test('makes the node count as crowded once it is overloaded, and for another second', () => {
     const { clock, deadlines, run } = flooded()
     run(GONE_CONNECTION_MS_MAX - 100)
