@@ -34,7 +34,8 @@ export class RecentMap<K, V> {
       this.#young = new Map()
       this.#youngWeight = 0
     }
-    this.delete(key)
+    // Deleting and adding the same key again and again would get slower every time, until the Map is rebuilt.
+    this.#uncount(key)
     this.#young.set(key, value)
     this.#youngWeight += this.#weightOf(key, value)
   }
@@ -45,9 +46,14 @@ export class RecentMap<K, V> {
   }
 
   delete(key: K): void {
+    this.#uncount(key)
+    this.#young.delete(key)
+  }
+
+  /** Leaves only the key's slot among the young entries. */
+  #uncount(key: K): void {
     const young = this.#young.get(key)
     if (young !== undefined) this.#youngWeight -= this.#weightOf(key, young)
-    this.#young.delete(key)
     this.#old.delete(key)
   }
 }

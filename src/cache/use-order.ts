@@ -23,8 +23,11 @@ interface Keys {
   /** They come before all others, because their removal was undone. */
   readonly first: Set<string>
   readonly rest: Set<string>
-  /** The last keys of `rest`. They keep their positions when they are used. */
-  readonly newest: Set<string>
+  /**
+   * The last keys of `rest`, and whether each still counts. They keep their positions when they are used or removed. A Set keeps a trace of
+   * each deletion until it is rebuilt, so moving one key of a large set again and again would get slower every time.
+   */
+  readonly newest: Map<string, boolean>
   /** How far `rest` has been searched. */
   position: SetIterator<string> | null
   /** Changes since the last search. */
@@ -112,7 +115,7 @@ export class UseOrder implements EvictionOrder {
     keys.changeCount = 0
     for (const isNew of [false, true]) {
       if (isNew || keys.position === null) keys.position = keys.rest.values()
-      for (const key of keys.position) if (isFree(key)) return key
+      for (const key of keys.position) if (isFree(key) && keys.newest.get(key) !== false) return key
     }
     return undefined
   }
@@ -122,7 +125,7 @@ export class UseOrder implements EvictionOrder {
     const keys = tier.get(tenantId) ?? {
       first: new Set(),
       rest: new Set(),
-      newest: new Set(),
+      newest: new Map(),
       position: null,
       changeCount: 0,
     }
@@ -132,30 +135,38 @@ export class UseOrder implements EvictionOrder {
 }
 
 function has(keys: Keys | undefined, storeKey: string): keys is Keys {
-  return keys !== undefined && (keys.rest.has(storeKey) || keys.first.has(storeKey))
+  return keys !== undefined && ((keys.newest.get(storeKey) ?? keys.rest.has(storeKey)) || keys.first.has(storeKey))
 }
 
 function removeFrom(tier: Map<TenantId, Keys>, tenantId: TenantId, storeKey: string): void {
   const keys = tier.get(tenantId)
   if (!has(keys, storeKey)) return
-  takeOut(keys, storeKey)
+  keys.first.delete(storeKey)
+  if (keys.newest.has(storeKey)) keys.newest.set(storeKey, false)
+  else takeOut(keys, storeKey)
+  limitNewest(keys)
   if (keys.first.size + keys.rest.size === 0) tier.delete(tenantId)
 }
 
-/** A Set keeps a trace of each deletion until it is rebuilt, so moving one key of a large set again and again gets slower every time. */
 function moveToEnd(keys: Keys, storeKey: string): void {
-  const { newest, rest } = keys
-  if (newest.has(storeKey)) return
+  const { first, newest, rest } = keys
+  first.delete(storeKey)
+  if (newest.has(storeKey)) return void newest.set(storeKey, true)
   takeOut(keys, storeKey)
   rest.add(storeKey)
-  if (newest.size > rest.size * NEWEST_SHARE) newest.clear()
-  if (rest.size > EXACT_COUNT_MAX) newest.add(storeKey)
+  limitNewest(keys)
+  if (rest.size > EXACT_COUNT_MAX) newest.set(storeKey, true)
+}
+
+function limitNewest(keys: Keys): void {
+  const { newest, rest } = keys
+  if (newest.size <= rest.size * NEWEST_SHARE) return
+  for (const [storeKey, counts] of newest) if (!counts) takeOut(keys, storeKey)
+  newest.clear()
 }
 
 function takeOut(keys: Keys, storeKey: string): void {
-  keys.first.delete(storeKey)
   keys.rest.delete(storeKey)
-  keys.newest.delete(storeKey)
   keys.changeCount += 1
   // A set that changes moves to a new table from time to time. An iterator keeps all earlier tables in memory until it is used again.
   if (keys.changeCount > keys.rest.size * CHANGED_SHARE_MAX) keys.position = null
