@@ -64,17 +64,16 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   let load: Load = 'normal'
   /** How many connections in a row were closed. */
   let closedCount = 0
-  /** When it last had a crowd. */
+  /** When its load was last not normal. */
   let crowdedMs = -Infinity
 
   /** A crowd that comes back soon after an overload is still part of it. */
   const wasCrowded = (): boolean => turnMs - crowdedMs < GONE_CONNECTION_MS_MAX
   const isBehind = (): boolean => (busyMs ?? 0) > (wasCrowded() ? PAUSE_MS_MIN : GONE_CONNECTION_MS_MAX)
-  /** A shorter burst may come from a neighbor of the tenant whose clients give up. */
-  const hasCrowd = (): boolean => load !== 'normal' && (isBehind() || wasCrowded())
 
   function setLoad(next: Load): void {
     if (next !== load) socketInternals.setBacklog(server, next === 'normal' ? LISTEN_BACKLOG : SHORT_BACKLOG)
+    if (load !== 'normal') crowdedMs = turnMs
     load = next
     closedCount = 0
   }
@@ -129,7 +128,9 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     if (isArriving && !isDue) return void schedule(() => takeTurn(count))
     arrivedCount = 0
     servedMs = nowMs
-    throttledSinceMs = hasCrowd() && thrashing > 0 ? (throttledSinceMs ?? nowMs) : null
+    // A single short burst may come from a neighbor of the tenant whose clients give up.
+    const hasCrowd = load !== 'normal' && (isBehind() || wasCrowded())
+    throttledSinceMs = hasCrowd && thrashing > 0 ? (throttledSinceMs ?? nowMs) : null
     const newestCount =
       throttledSinceMs === null ? NEWEST_PER_OLDEST : 1 + Math.floor((nowMs - throttledSinceMs) / THROTTLE_STEP_MS)
     if (load === 'normal') serveAll()
@@ -137,7 +138,6 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
       for (let left = newestCount; left > 0; left -= 1) serveOne('newest')
       serveOne('oldest')
     }
-    if (hasCrowd()) crowdedMs = nowMs
     if (!isArriving && waiting.length === 0) {
       busyMs = throttledSinceMs = null
       setLoad('normal')

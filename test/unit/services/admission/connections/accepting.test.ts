@@ -206,13 +206,19 @@ describe('a listener at which a connection arrives each millisecond', () => {
     expect(servedCount + run(0).length).toBe(300)
   })
 
-  test('is not slowed in longer bursts of connected clients, one soon after the other', () => {
+  test('is not slowed in a longer burst of connected clients', () => {
     const { clock, run } = flooded(0, () => Infinity)
-    for (let count = 0; count < 2; count += 1) {
-      const servedCount = run(1_000, 1 / 2).length
-      clock.advance(200)
-      expect(servedCount + run(0).length).toBe(1_000)
-    }
+    const servedCount = run(1_000, 1 / 2).length
+    clock.advance(200)
+    expect(servedCount + run(0).length).toBe(1_000)
+  })
+
+  test('is slowed if such bursts keep coming, although it catches up between them', () => {
+    const { clock, run } = flooded(0, () => Infinity)
+    run(1_000, 1 / 2)
+    clock.advance(200)
+    run(0)
+    expect(run(1_000, 1 / 2).length).toBeLessThanOrEqual(100)
   })
 
   test('makes the node count as crowded once it is overloaded, and for another second', () => {
