@@ -67,8 +67,9 @@ export async function runNeighbor(
 }
 
 /** Prints the cells of `measure`, the changes of the leader, and the nodes that were blamed for being slow. */
-async function printWatched(cluster: Target, measure: () => Promise<unknown[]>): Promise<void> {
-  const { blamed, leader, result } = await watched(cluster, measure)
+async function printWatched(cluster: Target, control: Target, measure: () => Promise<unknown[]>): Promise<void> {
+  // Watching is work for a cluster, so the control gets it too.
+  const { blamed, leader, result } = await watched(cluster, async () => (await watched(control, measure)).result)
   print([...result, leader, blamed])
 }
 
@@ -134,7 +135,7 @@ async function printRows(ours: Target, other: Target, { commit, only, seconds }:
   print(headings)
   print(headings.map(() => '---'))
   for (const name of Object.keys(NEIGHBORS).filter(isWanted))
-    await printWatched(ours, async () => {
+    await printWatched(ours, other, async () => {
       const here = await besideQuiet(ours, other, name, seconds)
       const cells = [
         name,
@@ -192,7 +193,7 @@ async function printIdleRows(
   await warmUp(ours, other, '256 Redis writers', seconds)
   for (const name of LOADS_ON_UNEVEN_DISKS.filter((one) => isIn(only, `${disks}: ${one}`)))
     for (const cluster of commit === undefined ? [ours] : [ours, other])
-      await printWatched(cluster, async () => {
+      await printWatched(cluster, cluster === ours ? other : ours, async () => {
         const beside = async (start?: (target: Target) => Promise<() => unknown>): Promise<number> => {
           await setTimeout(ACTIVE_MS - WARM_UP_MS)
           const stop = await start?.(cluster)
