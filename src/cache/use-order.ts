@@ -160,7 +160,9 @@ function moveToEnd(keys: Keys, storeKey: string): void {
 
 function limitNewest(keys: Keys): void {
   const { newest, rest } = keys
-  if (newest.size <= rest.size * NEWEST_SHARE) return
+  // A small set adds keys without listing them in `newest`, so those listed would no longer be the last.
+  const countMax = rest.size > EXACT_COUNT_MAX ? rest.size * NEWEST_SHARE : 0
+  if (newest.size <= countMax) return
   for (const [storeKey, counts] of newest) if (!counts) takeOut(keys, storeKey)
   newest.clear()
 }

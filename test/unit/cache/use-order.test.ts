@@ -61,3 +61,14 @@ test('only the entries that exist are evicted, however often they have come and 
   }
   fc.assert(fc.property(fc.array(step, { maxLength: 1_000, size: 'max' }), check), { seed: 1, numRuns: 10 })
 })
+
+test('a busy entry is not evicted before older ones after the cache has become small', () => {
+  const order = new UseOrder()
+  for (let number = 0; number < 1_000; number += 1) order.note(0, `old ${number}`)
+  order.note(0, 'busy')
+  for (const key of ['old 0', 'old 1']) order.remove(0, key)
+  for (let number = 2; number < 1_000; number += 1) order.note(0, `old ${number}`)
+  order.remove(0, 'busy')
+  order.note(0, 'busy')
+  expect(evictAll(order).indexOf('busy')).toBe(998)
+})
