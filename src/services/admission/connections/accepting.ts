@@ -129,7 +129,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     arrivedCount = 0
     servedMs = nowMs
     // A single short burst may come from a neighbor of the tenant whose clients give up.
-    const hasCrowd = load !== 'normal' && (isBehind() || wasCrowded())
+    const hasCrowd = load !== 'normal' && (isBehind() || wasCrowded() || throttledSinceMs !== null)
     throttledSinceMs = hasCrowd && thrashing > 0 ? (throttledSinceMs ?? nowMs) : null
     const newestCount =
       throttledSinceMs === null ? NEWEST_PER_OLDEST : 1 + Math.floor((nowMs - throttledSinceMs) / THROTTLE_STEP_MS)
