@@ -164,8 +164,10 @@ describe.each([
     expect(await run('MGET s s; TYPE s; GETEX s EX 1000')).toEqual([[value, value], 'string', value])
     expect(await client.line('INCR s')).toMatchObject({ message: expect.stringContaining('not an integer') })
     expect(await client.line('LPUSH s a')).toMatchObject({ message: expect.stringContaining('WRONGTYPE') })
+    const expiresAtMs = await client.line('PEXPIRETIME s')
+    expect(expiresAtMs).toBeGreaterThan(0)
     for (const line of ['RENAME s t', 'COPY t s', 'APPEND s x']) await client.line(line)
-    expect(await run('GET s; GET t; TTL t')).toEqual([`${value}x`, value, 1000])
+    expect(await run('GET s; GET t; PEXPIRETIME t')).toEqual([`${value}x`, value, expiresAtMs])
     expect(await client.send('EVAL', `redis.call('RENAME', 't', 's') return redis.call('GET', 's')`, 0)).toBe(value)
     expect([await pieceCount(), await usedBytes()]).toEqual([0, wholeBytes])
 
