@@ -37,3 +37,9 @@ test('an entry that is read now and then outlives unused ones', () => {
   expect(map.get(-1)).toBe('hot')
   expect(map.get(-2)).toBeUndefined()
 })
+
+test('an entry is not moved when it is set again, because each move would be slower than the last', () => {
+  const map = new RecentMap<string, number>(10)
+  for (const key of ['busy', 'other', 'busy']) map.set(key, 1)
+  expect(Array.from(map.entries(), ([key]) => key)).toEqual(['busy', 'other'])
+})

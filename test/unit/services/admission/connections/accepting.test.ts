@@ -221,6 +221,16 @@ describe('a listener at which a connection arrives each millisecond', () => {
     expect(run(1_000, 1 / 2).length).toBeLessThanOrEqual(100)
   })
 
+  test('stays slowed if the last crowd had ended almost two seconds before', () => {
+    const { clock, run } = flooded(0, () => Infinity)
+    run(1_000, 1 / 2)
+    clock.advance(GONE_CONNECTION_MS_MAX - 100)
+    run(0)
+    const servedCount = run(1_000, 1 / 2).length
+    clock.advance(200)
+    expect(servedCount + run(0).length).toBeLessThanOrEqual(100)
+  })
+
   test('makes the node count as crowded once it is overloaded, and for another second', () => {
     const { clock, deadlines, run } = flooded()
     run(GONE_CONNECTION_MS_MAX - 100)
