@@ -24,6 +24,8 @@ import type { Reply, Request } from './request.ts'
 
 /** A command starts over for each record that has to be fetched. One that needs more is left to a thread. */
 const REPEATED_RECORDS_MAX = 32
+/** The work of a long read in one turn: about fifteen pages. A request of another tenant needs several turns, and waits for this in each. */
+const TURN_BYTES = BRIEF_BYTES_MAX / 8
 
 export const isCold = ({ deps }: RedisConnection): boolean => deps.reader.coldReads?.isCold === true
 
@@ -156,8 +158,8 @@ export class BriefReads {
       this.#pages = entries
       overlay.forgetLeaves(context.space)
       this.#work.leftBytes = BRIEF_BYTES_MAX
-      // The other half is for a large member.
-      while (this.#work.leftBytes > BRIEF_BYTES_MAX / 2 && !isCold(this.#connection)) {
+      // The rest is for a large member.
+      while (this.#work.leftBytes > BRIEF_BYTES_MAX - TURN_BYTES && !isCold(this.#connection)) {
         if (step()) continue
         this.#countReads(context, overlay)
         return out.takeParts()

@@ -95,6 +95,15 @@ test.each<[string, unknown]>([
   expect(turnPageCountMax).toBeLessThan(110)
 })
 
+test.each(['LRANGE list 0 -1', 'HGETALL hash', 'SMEMBERS set'])(
+  '%s reads few pages in a turn, because a neighbor waits for several turns in each request',
+  async (line) => {
+    await read(line)
+    expect(pages.length).toBeGreaterThan(100)
+    expect(turnPageCountMax).toBeLessThan(20)
+  },
+)
+
 test('BITPOS stops at the bit that it finds', async () => {
   expect(await read('BITPOS bits 1')).toBe(3)
   expect(pages).toHaveLength(32)
