@@ -21,6 +21,7 @@ import { isErrorCode } from '../contract/errors.ts'
 import { ANY_UPLOAD, PERMISSIONS, SPACES, isNarrow } from '../contract/grant.ts'
 import type { Grant, Rule } from '../contract/grant.ts'
 import { NoRoom, RedisError, Shortage, errorReplyText } from '../redis/protocol/errors.ts'
+import type { Ticket } from '../services/admission/ticket.ts'
 import type { Caller } from '../services/requests/caller.ts'
 import { payloadOf } from '../state/commands/fixed-size-fields.ts'
 import { patch } from '../state/commands/update-codec.ts'
@@ -149,14 +150,14 @@ export interface Submitted {
   readonly isWanted?: () => boolean
   /** Jobs from the same connection keep their order. */
   readonly connectionId: number
-  /** Called when the job has waited for a slow turn, or in an overload. Closes the connection if its client has given up. */
+  /** Called when the job has waited for a slow turn. Closes the connection if its client has given up. */
   readonly afterLongWait?: () => void
   /** Its client may have written newer values, so not even a repeated request may run it. */
   readonly isOutdated?: () => boolean
   /** If there is one, it is called at once, and the outcome says which keys the job has changed. */
   readonly onSent?: ((running: Promise<Outcome>) => void) | undefined
-  /** Learns how much of its wait was caused by its own tenant. */
-  readonly client?: { tenantRunningMs: number }
+  /** `tenantRunningMs` learns how much of its wait was caused by its own tenant. */
+  readonly client?: { tenantRunningMs: number; readonly ticket: Ticket }
   /** See `workFormat`. */
   readonly auditOrigin?: string
   /** See idempotent-jobs.ts. */

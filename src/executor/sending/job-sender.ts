@@ -12,6 +12,7 @@ import { databasesOf } from '../../redis/nodes/stored-keys.ts'
 import { Shortage } from '../../redis/protocol/errors.ts'
 import { mayOnlyAppend, mayWriteKeys } from '../../services/access/grants.ts'
 import { storedReplyBytesMaxOf } from '../../services/access/value-sizes.ts'
+import type { Ticket } from '../../services/admission/ticket.ts'
 import { usesSignedToken } from '../../services/requests/caller.ts'
 import { KeyedSemaphore } from '../../services/requests/keyed-semaphore.ts'
 import { whenGathered } from '../../services/values/gathering.ts'
@@ -44,6 +45,12 @@ const RECEIPT_BYTES_PER_MS = 30
 const JOB_STREAMS_MAX = 10_000
 /** There will soon be another leader. */
 const LEADER_ENDS: ReadonlySet<string | undefined> = new Set(['NODE_STOPPING', 'NODE_QUARANTINED'])
+/** Earlier jobs of the same client may have run. */
+const WAITED_TOO_LONG = new LimitError(
+  'waitingRequests',
+  'OUTCOME_UNKNOWN',
+  'This tenant has too many requests in progress. Commands may have taken effect',
+)
 const notBrief = (): Shortage =>
   new Shortage(
     'ERR the script takes too long, or is too large. Without the permission "write", "append" can only run brief scripts. Nothing was changed',
@@ -52,6 +59,7 @@ const notBrief = (): Shortage =>
 
 interface Waiting extends Submitted {
   readonly done: PromiseWithResolvers<Outcome>
+  readonly sinceMs: number
   isAlone: boolean
   /** Why later attempts of its request must not run it. */
   withdrawal?: Error
@@ -94,7 +102,8 @@ export class JobSender {
 
   /** Jobs that a connection submits together keep their order. Rejects if it has failed as a whole. */
   run(submitted: Submitted): Promise<Outcome> {
-    const waiting = { ...submitted, done: Promise.withResolvers<Outcome>(), isAlone: false }
+    const sinceMs = this.#deps.clock.monotonicMs()
+    const waiting = { ...submitted, done: Promise.withResolvers<Outcome>(), sinceMs, isAlone: false }
     submitted.onSent?.(waiting.done.promise)
     if (submitted.auditOrigin === undefined) this.#join([waiting])
     else void this.#runAside(this.#spaceOf(submitted), [waiting])
@@ -197,6 +206,7 @@ export class JobSender {
 
   /** Takes the first jobs from the queue, and answers them. Resolves with false if the first one has to step aside. Never rejects. */
   async #sendNext(jobStream: JobStream, queue: Waiting[]): Promise<boolean> {
+    this.#closeLateClients(queue)
     // If a slow job of a token shared its request, it would get its time again to find out which job is to blame.
     const isSlow = !jobStream.isShared && queue[0] !== undefined && isBriefAtFirst(queue[0])
     const taken = queue.splice(0, isSlow ? 1 : countWithRoom(queue)).filter((one) => this.#isWanted(one))
@@ -214,12 +224,24 @@ export class JobSender {
     return outcomes.length > 0
   }
 
+  /** During a stall, the tenant's queues let several windows of jobs through. They wait here, and must not delay newer ones. */
+  #closeLateClients(queue: readonly Waiting[]): void {
+    const { clock, services } = this.#deps
+    const gone = new Map<number, { readonly client: Ticket; readonly sinceMs: number }>()
+    for (const { client, connectionId, isWanted, sinceMs } of queue)
+      if (client?.ticket.isGone === true && isWanted?.() !== false)
+        gone.set(connectionId, { client: client.ticket, sinceMs })
+    if (gone.size === 0) return
+    const { caller, client } = must(queue.at(-1), 'a job waits')
+    const { deadlines } = services.admission
+    const late = deadlines.lateJobsOf(caller.tenantId, [...gone.values()], client?.ticket, clock.monotonicMs())
+    for (const one of late) one.client.onLate?.(WAITED_TOO_LONG)
+  }
+
   /** Rejects the job otherwise. */
-  #isWanted({ afterLongWait, caller, done, isOutdated, isWanted }: Waiting): boolean {
+  #isWanted({ caller, done, isOutdated, isWanted }: Waiting): boolean {
     const nowMs = this.#deps.clock.monotonicMs()
     const isExpired = (caller.endsAtMs ?? Number.POSITIVE_INFINITY) <= nowMs
-    // During a stall, the tenant's queues let several windows of jobs through, and those wait here.
-    if (this.#deps.services.admission.deadlines.isOverloaded(caller.tenantId, nowMs)) afterLongWait?.()
     if (isOutdated?.() === true || isWanted?.() === false) done.reject(UNWANTED)
     else if (isExpired || caller.account?.hasEnded === true) done.reject(insiError('AUTHENTICATION_FAILED'))
     else return true

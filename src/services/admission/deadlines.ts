@@ -135,4 +135,21 @@ export class Deadlines {
     }
     return true
   }
+
+  /**
+   * The same for jobs that have left their queue, and wait for the executor. `gone` has one for each client that is gone. They are only
+   * dropped in an overload. After a stall, the queues can be empty, so enough of them also show one.
+   */
+  lateJobsOf<Work extends WaitingWork & { readonly client: Client }>(
+    tenantId: TenantId,
+    gone: readonly Work[],
+    newest: Client | undefined,
+    nowMs: number,
+  ): Work[] {
+    const oldMs = nowMs - (newest?.isGone === false ? GONE_MS_MAX.usual : WAITING_MS_MAX)
+    const count = gone.filter(({ client, sinceMs }) => hasGivenUp(client) && sinceMs < oldMs).length
+    if (count >= GIVING_UP_COUNT_MIN && this.#excusedUntilMs(tenantId) < oldMs)
+      this.#drops.set(tenantId, { lastMs: nowMs, count })
+    return this.isOverloaded(tenantId, nowMs) ? gone.filter((one) => this.isLate(tenantId, one, undefined, nowMs)) : []
+  }
 }

@@ -51,7 +51,7 @@ export class Ticket implements Client, QueueSlot {
   owedUnits = 0
   /** How often its work has entered a queue. */
   enteredCount = 0
-  /** Called before a step rejects because the work has waited too long. Nothing more may run for this client. */
+  /** Called when work is dropped because it has waited too long. Nothing more may run for this client. */
   onLate: ((error: Error) => void) | undefined
   readonly #admission: Admission
   readonly #isGone: () => boolean

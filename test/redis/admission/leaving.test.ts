@@ -1,6 +1,8 @@
 // Writes whose clients have left, through both protocols: they still run, and no other write waits for them.
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import { text } from 'node:stream/consumers'
+import { ERRORS } from '../../../src/contract/errors.ts'
 import { AUTHORIZATION_LEASE_MS, WAITING_MS_MAX } from '../../../src/contract/limits.ts'
 import { encoded } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -202,3 +204,57 @@ test.each([
   await end()
   expect([await first, await patient, await command('EXISTS counts')]).toEqual([1, 1, isOverloaded ? 0 : 1])
 })
+
+// A client that has spent most of its timeout in the kernel's queue looks the same.
+test.each([
+  [false, 200, 1, []],
+  [true, ERRORS.OUTCOME_UNKNOWN.status, 0, [{ tenant: 'test', reason: 'capacity', count: 1 }]],
+])(
+  'so is one whose client has closed its side at once, and that client is told: %s',
+  async (isOverloaded, status, storedCount, refusals) => {
+    const { end, held } = stallWrites(node.http, 'slow')
+    const first = command('HSET k f slow')
+    await until('the first job has begun', () => held.length > 0)
+    const response = text(connect(node.http.port('public'), '127.0.0.1').end(requestOf('pipeline', [INCREMENT])))
+    await roundTrips()
+    clock.advance(100)
+    if (isOverloaded) await overloadTenant()
+    await end()
+    expect(await response).toMatch(`HTTP/1.1 ${status} `)
+    expect([await first, await command('EXISTS counts')]).toEqual([1, storedCount])
+    expect(node.http.services.refusals.current).toMatchObject(refusals)
+  },
+)
+
+test.each([
+  { door: 'redis', clientCount: 8, jobCount: 1, waitMs: 1_500, isFollowed: true, runCount: 0 },
+  { door: 'http', clientCount: 8, jobCount: 1, waitMs: 1_500, isFollowed: true, runCount: 0 },
+  { door: 'redis', clientCount: 7, jobCount: 100, waitMs: 1_500, isFollowed: true, runCount: 700 },
+  { door: 'redis', clientCount: 8, jobCount: 1, waitMs: 900, isFollowed: true, runCount: 8 },
+  { door: 'redis', clientCount: 8, jobCount: 1, waitMs: 1_500, isFollowed: false, runCount: 8 },
+  { door: 'http', clientCount: 8, jobCount: 1, waitMs: WAITING_MS_MAX + 1, isFollowed: false, runCount: 0 },
+])(
+  'jobs that wait for the executor show an overload, although no queue has a backlog: %j',
+  async ({ clientCount, door, isFollowed, jobCount, runCount, waitMs }) => {
+    const { end, held } = stallWrites(node.http, 'slow')
+    const first = command('HSET k f slow')
+    await until('the first job has begun', () => held.length > 0)
+    const jobs = Array.from({ length: jobCount }, () => INCREMENT)
+    const sockets = []
+    while (sockets.length < clientCount) {
+      const socket =
+        door === 'http' ? connect(node.http.port('public'), '127.0.0.1') : (await node.connect(token)).socket
+      socket.write(door === 'http' ? requestOf('pipeline', jobs) : Buffer.concat(jobs.map((job) => encoded(job))))
+      sockets.push(socket)
+      await roundTrips()
+    }
+    const patient = isFollowed ? command('HSET patient f v') : 1
+    await roundTrips()
+    clock.advance(waitMs)
+    for (const socket of sockets) socket.destroy()
+    await roundTrips()
+    expect(node.http.services.queues.hasBacklog).toBe(false)
+    await end()
+    expect([await first, await patient, await command('HINCRBY counts runs 0')]).toEqual([1, 1, runCount])
+  },
+)
