@@ -12,7 +12,6 @@ import { databasesOf } from '../../redis/nodes/stored-keys.ts'
 import { Shortage } from '../../redis/protocol/errors.ts'
 import { mayOnlyAppend, mayWriteKeys } from '../../services/access/grants.ts'
 import { storedReplyBytesMaxOf } from '../../services/access/value-sizes.ts'
-import type { Ticket } from '../../services/admission/ticket.ts'
 import { usesSignedToken } from '../../services/requests/caller.ts'
 import { KeyedSemaphore } from '../../services/requests/keyed-semaphore.ts'
 import { whenGathered } from '../../services/values/gathering.ts'
@@ -43,6 +42,8 @@ const JOB_STREAM_ID_MS_MIN = 1_000
 const JOB_STREAM_ID_MS_MAX = 8_000
 const RECEIPT_BYTES_PER_MS = 30
 const JOB_STREAMS_MAX = 10_000
+/** Looking for late jobs visits all that wait, so it is not done for each request. */
+const LATE_CHECK_MS = 50
 /** There will soon be another leader. */
 const LEADER_ENDS: ReadonlySet<string | undefined> = new Set(['NODE_STOPPING', 'NODE_QUARANTINED'])
 /** Earlier jobs of the same client may have run. */
@@ -71,6 +72,8 @@ interface JobStream {
   readonly space: Space
   /** Its jobs step aside instead of waiting. */
   readonly isShared: boolean
+  /** When it has last looked for late jobs. */
+  checkedMs?: number
 }
 
 interface JobStreamId {
@@ -206,7 +209,7 @@ export class JobSender {
 
   /** Takes the first jobs from the queue, and answers them. Resolves with false if the first one has to step aside. Never rejects. */
   async #sendNext(jobStream: JobStream, queue: Waiting[]): Promise<boolean> {
-    this.#closeLateClients(queue)
+    this.#closeLateClients(jobStream, queue)
     // If a slow job of a token shared its request, it would get its time again to find out which job is to blame.
     const isSlow = !jobStream.isShared && queue[0] !== undefined && isBriefAtFirst(queue[0])
     const taken = queue.splice(0, isSlow ? 1 : countWithRoom(queue)).filter((one) => this.#isWanted(one))
@@ -225,17 +228,17 @@ export class JobSender {
   }
 
   /** During a stall, the tenant's queues let several windows of jobs through. They wait here, and must not delay newer ones. */
-  #closeLateClients(queue: readonly Waiting[]): void {
+  #closeLateClients(jobStream: JobStream, queue: readonly Waiting[]): void {
     const { clock, services } = this.#deps
-    const gone = new Map<number, { readonly client: Ticket; readonly sinceMs: number }>()
-    for (const { client, connectionId, isWanted, sinceMs } of queue)
-      if (client?.ticket.isGone === true && isWanted?.() !== false)
-        gone.set(connectionId, { client: client.ticket, sinceMs })
-    if (gone.size === 0) return
-    const { caller, client } = must(queue.at(-1), 'a job waits')
-    const { deadlines } = services.admission
-    const late = deadlines.lateJobsOf(caller.tenantId, [...gone.values()], client?.ticket, clock.monotonicMs())
-    for (const one of late) one.client.onLate?.(WAITED_TOO_LONG)
+    const [first, nowMs] = [must(queue[0], 'a job waits'), clock.monotonicMs()]
+    if (nowMs - (jobStream.checkedMs ?? first.sinceMs) < LATE_CHECK_MS) return
+    jobStream.checkedMs = nowMs
+    const all = []
+    for (const [at, { client, connectionId, isWanted, sinceMs }] of queue.entries())
+      if (client !== undefined && connectionId !== queue[at - 1]?.connectionId && isWanted?.() !== false)
+        all.push({ client: client.ticket, sinceMs })
+    for (const { client } of services.admission.deadlines.lateJobsOf(first.caller.tenantId, all, nowMs))
+      client.onLate?.(WAITED_TOO_LONG)
   }
 
   /** Rejects the job otherwise. */

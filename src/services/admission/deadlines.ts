@@ -137,19 +137,21 @@ export class Deadlines {
   }
 
   /**
-   * The same for jobs that have left their queue, and wait for the executor. `gone` has one for each client that is gone. They are only
-   * dropped in an overload. After a stall, the queues can be empty, so enough of them also show one.
+   * The same for jobs that have left their queue, and wait for the executor. `all` has one for each client. They are only dropped in an
+   * overload. After a stall, the queues can be empty, so enough of them also show one.
    */
   lateJobsOf<Work extends WaitingWork & { readonly client: Client }>(
     tenantId: TenantId,
-    gone: readonly Work[],
-    newest: Client | undefined,
+    all: readonly Work[],
     nowMs: number,
   ): Work[] {
-    const oldMs = nowMs - (newest?.isGone === false ? GONE_MS_MAX.usual : WAITING_MS_MAX)
-    const count = gone.filter(({ client, sinceMs }) => hasGivenUp(client) && sinceMs < oldMs).length
-    if (count >= GIVING_UP_COUNT_MIN && this.#excusedUntilMs(tenantId) < oldMs)
-      this.#drops.set(tenantId, { lastMs: nowMs, count })
-    return this.isOverloaded(tenantId, nowMs) ? gone.filter((one) => this.isLate(tenantId, one, undefined, nowMs)) : []
+    const excusedUntilMs = this.#excusedUntilMs(tenantId)
+    const waitMsOf = ({ sinceMs }: Work): number => nowMs - Math.max(sinceMs, excusedUntilMs)
+    const gone = all.filter(({ client }) => client.isGone)
+    const count = gone.filter((one) => hasGivenUp(one.client) && waitMsOf(one) > GONE_MS_MAX.usual).length
+    if (count >= GIVING_UP_COUNT_MIN && gone.length < all.length) this.#drops.set(tenantId, { lastMs: nowMs, count })
+    if (!this.isOverloaded(tenantId, nowMs)) return []
+    // The first may be the rest of a pipeline, whose client waits for the replies.
+    return gone.filter((one) => waitMsOf(one) > GONE_MS_MAX.overloaded && (one !== all[0] || hasGivenUp(one.client)))
   }
 }

@@ -1,6 +1,7 @@
 // Writes whose clients have left, through both protocols: they still run, and no other write waits for them.
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import type { Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { ERRORS } from '../../../src/contract/errors.ts'
 import { AUTHORIZATION_LEASE_MS, WAITING_MS_MAX } from '../../../src/contract/limits.ts'
@@ -205,56 +206,86 @@ test.each([
   expect([await first, await patient, await command('EXISTS counts')]).toEqual([1, 1, isOverloaded ? 0 : 1])
 })
 
+/** Keeps the executor busy, until the result is called. */
+async function stallJobs(): Promise<() => Promise<void>> {
+  const { end, held } = stallWrites(node.http, 'slow')
+  const first = command('HSET k f slow')
+  await until('the first job has begun', () => held.length > 0)
+  return async () => {
+    await end()
+    expect(await first).toBe(1)
+  }
+}
+
+async function sendIncrements(door: string, count: number): Promise<Socket> {
+  const jobs = Array.from({ length: count }, () => INCREMENT)
+  const socket = door === 'http' ? connect(node.http.port('public'), '127.0.0.1') : (await node.connect(token)).socket
+  socket.write(door === 'http' ? requestOf('pipeline', jobs) : Buffer.concat(jobs.map((job) => encoded(job))))
+  await roundTrips()
+  return socket
+}
+
+const incrementCount = () => command('HINCRBY counts runs 0')
+
 // A client that has spent most of its timeout in the kernel's queue looks the same.
 test.each([
   [false, 200, 1, []],
   [true, ERRORS.OUTCOME_UNKNOWN.status, 0, [{ tenant: 'test', reason: 'capacity', count: 1 }]],
 ])(
   'so is one whose client has closed its side at once, and that client is told: %s',
-  async (isOverloaded, status, storedCount, refusals) => {
-    const { end, held } = stallWrites(node.http, 'slow')
-    const first = command('HSET k f slow')
-    await until('the first job has begun', () => held.length > 0)
-    const response = text(connect(node.http.port('public'), '127.0.0.1').end(requestOf('pipeline', [INCREMENT])))
+  async (isOverloaded, status, runCount, refusals) => {
+    const end = await stallJobs()
+    const patient = (await node.connect(token)).line('HSET patient f v')
+    await roundTrips()
+    const response = text((await sendIncrements('http', 1)).end())
     await roundTrips()
     clock.advance(100)
     if (isOverloaded) await overloadTenant()
     await end()
     expect(await response).toMatch(`HTTP/1.1 ${status} `)
-    expect([await first, await command('EXISTS counts')]).toEqual([1, storedCount])
+    expect([await patient, await incrementCount()]).toEqual([1, runCount])
     expect(node.http.services.refusals.current).toMatchObject(refusals)
   },
 )
 
+test('an overload does not cut off the jobs of a half-closed pipeline that has begun', async () => {
+  const { end, held } = stallWrites(node.http, 'slow')
+  const jobs = [['HSET', 'k', 'f', 'slow'], ...Array.from({ length: 300 }, () => INCREMENT)]
+  const { socket } = await node.connect(token)
+  const closed = once(socket.end(Buffer.concat(jobs.map((job) => encoded(job)))), 'close')
+  await until('its first jobs have begun', () => held.length > 0)
+  await roundTrips()
+  clock.advance(100)
+  await overloadTenant()
+  await end()
+  await closed
+  expect(await incrementCount()).toBe(300)
+})
+
+const STALE = { door: 'redis', clientCount: 8, jobCount: 1, patienceMs: 600, waitMs: 1_500, isFollowed: true }
+
 test.each([
-  { door: 'redis', clientCount: 8, jobCount: 1, waitMs: 1_500, isFollowed: true, runCount: 0 },
-  { door: 'http', clientCount: 8, jobCount: 1, waitMs: 1_500, isFollowed: true, runCount: 0 },
-  { door: 'redis', clientCount: 7, jobCount: 100, waitMs: 1_500, isFollowed: true, runCount: 700 },
-  { door: 'redis', clientCount: 8, jobCount: 1, waitMs: 900, isFollowed: true, runCount: 8 },
-  { door: 'redis', clientCount: 8, jobCount: 1, waitMs: 1_500, isFollowed: false, runCount: 8 },
-  { door: 'http', clientCount: 8, jobCount: 1, waitMs: WAITING_MS_MAX + 1, isFollowed: false, runCount: 0 },
-])(
-  'jobs that wait for the executor show an overload, although no queue has a backlog: %j',
-  async ({ clientCount, door, isFollowed, jobCount, runCount, waitMs }) => {
-    const { end, held } = stallWrites(node.http, 'slow')
-    const first = command('HSET k f slow')
-    await until('the first job has begun', () => held.length > 0)
-    const jobs = Array.from({ length: jobCount }, () => INCREMENT)
-    const sockets = []
-    while (sockets.length < clientCount) {
-      const socket =
-        door === 'http' ? connect(node.http.port('public'), '127.0.0.1') : (await node.connect(token)).socket
-      socket.write(door === 'http' ? requestOf('pipeline', jobs) : Buffer.concat(jobs.map((job) => encoded(job))))
-      sockets.push(socket)
-      await roundTrips()
-    }
-    const patient = isFollowed ? command('HSET patient f v') : 1
-    await roundTrips()
-    clock.advance(waitMs)
-    for (const socket of sockets) socket.destroy()
-    await roundTrips()
-    expect(node.http.services.queues.hasBacklog).toBe(false)
-    await end()
-    expect([await first, await patient, await command('HINCRBY counts runs 0')]).toEqual([1, 1, runCount])
-  },
-)
+  ['over Redis', {}, 0],
+  ['over HTTP', { door: 'http' }, 0],
+  ['not if they are of few clients', { clientCount: 7, jobCount: 100 }, 700],
+  ['not if they are young', { waitMs: 900 }, 8],
+  ['not if their clients have closed at once', { patienceMs: 0 }, 8],
+  ['not if no connected client waits', { isFollowed: false, waitMs: 15_000 }, 8],
+])('stale jobs show an overload, although no queue has a backlog: %s', async (_, changes, runCount) => {
+  const { clientCount, door, isFollowed, jobCount, patienceMs, waitMs } = { ...STALE, ...changes }
+  const end = await stallJobs()
+  const sockets = []
+  while (sockets.length < clientCount) sockets.push(await sendIncrements(door, jobCount))
+  const patient = isFollowed ? (await node.connect(token)).line('HSET patient f v') : 1
+  await roundTrips()
+  clock.advance(patienceMs)
+  for (const socket of sockets) socket.destroy()
+  await roundTrips()
+  clock.advance(waitMs - patienceMs)
+  const { queues, refusals } = node.http.services
+  expect(queues.hasBacklog).toBe(false)
+  await end()
+  expect([await patient, await incrementCount()]).toEqual([1, runCount])
+  await roundTrips()
+  expect(refusals.current).toMatchObject(runCount === 0 ? [{ reason: 'capacity', count: clientCount }] : [])
+})
